@@ -21,8 +21,8 @@ import type { ReadTarget } from "./reports/read-failures.ts";
 import { SnapshotWitness } from "./snapshot-witness.ts";
 import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./snapshots/catalogue.ts";
 import { perStreamMarker, perStreamMarkerText } from "./snapshots/expiry-notes.ts";
+import { IndexPages } from "./snapshots/index-pages.ts";
 import { KeyedHash } from "./snapshots/keyed-hash.ts";
-import { withSegments } from "./snapshots/record-index.ts";
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from "./snapshots/snapshot.ts";
 import { decodeRecord, type StreamRecord } from "./snapshots/stream-record.ts";
 import { Timeline } from "./snapshots/timeline.ts";
@@ -302,7 +302,9 @@ export class Repository implements Catalogue {
 
   async readRecord(place: PiecePlace): Promise<StreamRecord> {
     if (place.followed) return await this.log.record(place);
-    const record = await withSegments(decodeRecord(await this.readPiece(place)), (page) => this.readPiece(page));
+    const record = await new IndexPages((page) => this.readPiece(page)).expand(
+      decodeRecord(await this.readPiece(place)),
+    );
     return this.timeline.corrections.record(place, record);
   }
 

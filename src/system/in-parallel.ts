@@ -34,20 +34,20 @@ export function inTurns(concurrency: number): Turns {
   };
 }
 
-/** The results of `work` in the order of the items. While the caller uses one, the next `atOnce - 1` are under way. */
+/** The results of `work` in the order of the items. While the caller uses one, the next `concurrency - 1` are under way. */
 export async function* readAhead<Item, Result>(
   items: readonly Item[],
-  concurrency: number,
+  concurrency: number | (() => number),
   work: (item: Item) => Promise<Result>,
 ): AsyncGenerator<Result> {
+  const limit = typeof concurrency === "number" ? () => concurrency : concurrency;
   const underWay: Promise<Result>[] = [];
   for (const item of items) {
     const result = work(item);
     // A failure is met in its turn, if that comes.
     result.catch(() => {});
     underWay.push(result);
-    const first = underWay.length < concurrency ? undefined : underWay.shift();
-    if (first) yield await first;
+    while (underWay.length >= Math.max(1, limit())) yield await (underWay.shift() as Promise<Result>);
   }
   for (const result of underWay) yield await result;
 }

@@ -48,9 +48,14 @@ export async function fillRelight(bench: Bench, directory: string, shape: Reposi
   } finally {
     await connection.close();
   }
+  await addCopies(directory, shape.snapshots);
+}
+
+/** Fills the repository up to so many snapshots. */
+export async function addCopies(directory: string, snapshots: number): Promise<void> {
   const repository = await Repository.open(new DiskStore(directory), { password });
   const originals = await Array.fromAsync(await repository.snapshots(), (name) => repository.readSnapshot(name));
-  const copies = shape.snapshots - originals.length;
+  const copies = snapshots - originals.length;
   const firstMs = Date.parse(originals[0]?.started ?? "");
   await inParallel([...Array(copies).keys()], 8, async (index) => {
     const original = originals[Math.floor((index * originals.length) / copies)] as Snapshot;
@@ -63,8 +68,12 @@ export async function fillRelight(bench: Bench, directory: string, shape: Reposi
 function movedTo(snapshot: Snapshot, time: Date): Snapshot {
   const before = (ms: number): string => new Date(+time - ms).toISOString();
   // Each stream has a time of its own, as in a real run.
-  const streams = snapshot.streams.map((entry, index) => ({ ...entry, takenAt: before(index + 1) }));
-  const started = before(streams.length + 1);
+  const started = before(snapshot.streams.length + 1);
+  const streams = snapshot.streams.map((entry, index) => ({
+    ...entry,
+    takenAt: before(index + 1),
+    compared: entry.compared && { ...entry.compared, at: before(index + 1), since: started },
+  }));
   return { ...snapshot, id: snapshotId(time), previous: undefined, started, finished: before(0), streams };
 }
 

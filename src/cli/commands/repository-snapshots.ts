@@ -7,6 +7,7 @@ import type { OfSite } from "../../repository/repository.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { withholdAmbiguousConnection } from "../options/hint-connection.ts";
+import { checkPeriod } from "../options/history-options.ts";
 import { isSnapshotName, snapshotName } from "../options/moments.ts";
 import { openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
@@ -28,6 +29,8 @@ import { addShowSiteOptions, type ShowSiteFlags, showSite, showsSite } from "../
 const shownOnTerminal = 20;
 
 interface SnapshotsFlags extends RepositoryFlags {
+  readonly since?: Date;
+  readonly until?: Date;
   readonly limit?: number;
   readonly all?: boolean;
   readonly json?: boolean;
@@ -38,22 +41,28 @@ export function registerSnapshots(parent: Command): void {
     parent
       .command("snapshots")
       .argument("[streams...]", "", streamInRepository)
-      .summary("list snapshots, optionally filtered by stream"),
+      .summary("list snapshots, optionally filtered by stream or time"),
   )
+    .addOption(flagOption("since"))
+    .addOption(flagOption("until"))
     .addOption(flagOption("limit", `list only the n most recent snapshots (default on a terminal: ${shownOnTerminal})`))
     .addOption(flagOption("all", "list all snapshots, even on a terminal").conflicts("limit"))
     .addOption(jsonOption());
-  command.addHelpText("after", examples("snapshots -r /backups/nats", "snapshots ORDERS"));
+  command.addHelpText(
+    "after",
+    examples("snapshots -r /backups/nats", "snapshots ORDERS", "snapshots --since 2d --until 1d"),
+  );
   passSiteOptions(command).action((streams: readonly string[], flags: SnapshotsFlags) =>
     performCommand(command, {
       endsWithReader: true,
+      validate: () => checkPeriod(flags),
       call: async () => {
         const { listSnapshots } = await import("../../maintenance/inspect/list-snapshots.ts");
         const { sites, areMany, showsNames } = await openSites(flags);
         await withholdAmbiguousConnection(command, sites);
         const last = flags.limit ?? (process.stdout.isTTY && !flags.all && !flags.json ? shownOnTerminal : undefined);
         const list = async (repository: OfSite) => ({
-          ...(await listSnapshots(repository, streams, last)),
+          ...(await listSnapshots(repository, { streams, since: flags.since, until: flags.until, last })),
           repository,
         });
         const lists = await Array.fromAsync(sites, list);

@@ -58,12 +58,13 @@ export const snapshotsRenderer: Renderer<SiteLists> = {
 
 /** The store is asked only to explain an empty list. */
 async function printList(
-  { snapshots, older, damaged, holds, log, restores, losses }: SnapshotList,
+  { snapshots, older, outside, damaged, holds, log, restores, losses }: SnapshotList,
   store: Store,
 ): Promise<void> {
   printText(renderSnapshots(snapshots, systemClock.now()));
   if (older > 0) printText(`${countText(older, "older snapshot")} not shown. Use ${Flag.all} to list all.\n`);
-  const emptied = snapshots.length + damaged.length === 0 && (await emptiedHint(store, "snapshots/"));
+  if (outside > 0) printText(`${countText(outside, "snapshot")} outside this period not shown.\n`);
+  const emptied = snapshots.length + damaged.length + outside === 0 && (await emptiedHint(store, "snapshots/"));
   if (emptied) printMessage(`No snapshots found. ${suggest(emptied)}\n`);
   if (holds.length > 0) printText(`\n${renderHolds(holds, terminalWidth())}`);
   const [since, until] = [log?.since, log?.until].map((time) => time && timeText(time));

@@ -1,7 +1,12 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { countIn } from "../../repository/snapshots/segment-sieve.ts";
-import { isOtherBranch, type Segment, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import {
+  isOtherBranch,
+  type RecordHead,
+  type Segment,
+  type StreamRecord,
+} from "../../repository/snapshots/stream-record.ts";
 
 /** Messages that are stored, and that the last state of their stream does not have. */
 export interface DeletedCount {
@@ -28,8 +33,13 @@ export class DeletedMessages {
     this.#last = last;
   }
 
+  /** Empty for the history of the last state. */
+  historyKey(record: RecordHead): string {
+    return this.#isOther(record) ? `${record.created} ${branchOf(record)}` : "";
+  }
+
   addRecord(record: StreamRecord): void {
-    const history = this.#historyOf(record.created, this.#isOther(record) ? branchOf(record) : undefined);
+    const history = this.#historyOf(this.historyKey(record));
     history.had = history.had.union(record.live);
     for (const segment of record.segments) history.segments.set(segment.name, segment);
   }
@@ -38,7 +48,7 @@ export class DeletedMessages {
   addChange({ created, came, segments }: Change): void {
     if (segments.length === 0) return;
     const isOwn = created === this.#last?.created;
-    const history = this.#historyOf(created, isOwn ? undefined : "");
+    const history = this.#historyOf(isOwn ? "" : `${created} `);
     history.had = history.had.union(isOwn ? came.upTo(this.#last?.through ?? 0) : came);
   }
 
@@ -56,23 +66,19 @@ export class DeletedMessages {
   }
 
   /** A restore gives a stream a new creation time, but keeps the times of its messages. */
-  #isOther(record: StreamRecord): boolean {
+  #isOther(record: RecordHead): boolean {
     const last = this.#last;
     if (last === undefined || isOtherBranch(record, last)) return true;
     return record.created !== last.created && Date.parse(last.state.first_ts) > Date.parse(record.state.last_ts);
   }
 
-  /** `branch`: undefined for the history of the last state. */
-  #historyOf(created: string, branch: string | undefined): History {
-    const key = branch === undefined ? "" : `${created} ${branch}`;
-    const history = this.#histories.get(key) ?? { had: new SequenceRanges(), segments: new Map() };
-    this.#histories.set(key, history);
-    return history;
+  #historyOf(key: string): History {
+    return this.#histories.getOrInsertComputed(key, () => ({ had: new SequenceRanges(), segments: new Map() }));
   }
 }
 
 /** When the stream last went back. */
-const branchOf = ({ before, created }: StreamRecord): string =>
+const branchOf = ({ before, created }: RecordHead): string =>
   before.find(({ isContinued, takenAt }) => !isContinued && Date.parse(takenAt) > Date.parse(created))?.takenAt ?? "";
 
 /** A segment does not list its sequences. Where two overlap, only the larger count is certain. Pure. */

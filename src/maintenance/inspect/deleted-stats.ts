@@ -14,8 +14,9 @@ import type { Repository } from "../../repository/repository.ts";
 import { heldSnapshots } from "../../repository/retention/holds.ts";
 import type { PackObject } from "../../repository/snapshots/catalogue.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import { smallReadConcurrency } from "../../repository/snapshots/scan-snapshots.ts";
 import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
-import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { RecordHead, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { inParallel, readAhead } from "../../system/in-parallel.ts";
 import { sum } from "../../system/sum.ts";
 import { type DeletedCount, DeletedMessages } from "./deleted-messages.ts";
@@ -38,8 +39,6 @@ interface SplitPacks {
   readonly needed: readonly PackObject[];
   readonly spare: readonly PackObject[];
 }
-
-const concurrency = 8;
 
 interface CounterOptions {
   readonly signal: AbortSignal | undefined;
@@ -76,7 +75,7 @@ export class DeletedCounter {
   async #readLatestStates(latest: ReadonlyMap<string, StreamEntry>, { signal }: CounterOptions): Promise<void> {
     const repository = this.#repository;
     const followed = await withFollowed(repository, latest);
-    await inParallel([...latest], concurrency, async ([key, backup]) => {
+    await inParallel([...latest], smallReadConcurrency, async ([key, backup]) => {
       signal?.throwIfAborted();
       if (wasMissing(backup)) {
         this.#keptStreams.push(key);
@@ -95,7 +94,7 @@ export class DeletedCounter {
   async #readLog({ signal, onChange }: CounterOptions): Promise<void> {
     const { objects } = await listLog(this.#repository.store);
     const readChanges = (object: LogName) => readLog(this.#repository, object).catch(unlessUnreadable);
-    for await (const changes of readAhead(objects, concurrency, readChanges)) {
+    for await (const changes of readAhead(objects, smallReadConcurrency, readChanges)) {
       signal?.throwIfAborted();
       for (const change of changes ?? []) {
         this.#messagesOf(keyOf(change)).addChange(change);
@@ -104,6 +103,12 @@ export class DeletedCounter {
     }
   }
 
+  /** Identifies the history of its stream that a record belongs to. */
+  historyOf(record: RecordHead): string {
+    return this.#messagesOf(keyOf(record)).historyKey(record);
+  }
+
+  /** The record may omit segments that an earlier one of the same history had. */
   add(location: PiecePlace, record: StreamRecord): void {
     this.#messagesOf(keyOf(record)).addRecord(record);
     const indexPages = (record.pages ?? []).flatMap(({ copies }) => copies);
@@ -139,7 +144,7 @@ export class DeletedCounter {
   async #measureUnlistedBytes(packs: readonly PackObject[]): Promise<ReadonlyMap<PackObject, number>> {
     const headerBytes = await this.#repository.packHeadBytes();
     const unlistedBytes = new Map<PackObject, number>();
-    await inParallel(packs, concurrency, async (pack) => {
+    await inParallel(packs, smallReadConcurrency, async (pack) => {
       const storedBytes = await this.#readStoredBytes(pack);
       const listedBytes = sum([...(this.#segmentLengths.get(pack.id)?.values() ?? [])]);
       const bytes = storedBytes - headerBytes - listedBytes;

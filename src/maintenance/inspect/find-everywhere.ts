@@ -7,23 +7,26 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { type LogName, listLog } from "../../repository/log/log-names.ts";
 import { readLog } from "../../repository/log/log-object.ts";
-import { type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
+import { ByStream } from "../../repository/snapshots/by-stream.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { isDamage, keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { readWithoutChunks, type SegmentEntries } from "../../repository/snapshots/metadata-piece.ts";
 import { ObjectSubjects } from "../../repository/snapshots/object-outline.ts";
+import { RecordUses } from "../../repository/snapshots/record-uses.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Segment } from "../../repository/snapshots/stream-record.ts";
 import { noBackupLeftHint } from "../../source/expired-streams.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 import { damagedSegment } from "../../source/stream-reader.ts";
 import type { Context } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
+import { sum } from "../../system/sum.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
+import { joinSpans, SegmentOwners, type SnapshotSpan } from "./segment-owners.ts";
 
 export interface FoundMessage {
   /** "APP/ORDERS". */
@@ -43,22 +46,19 @@ export interface FindOptions extends Context {
   readonly onRead?: (stream: string, done: number, total: number) => void;
 }
 
-/** A record, and the snapshots that name it, oldest first. */
-interface Version {
-  readonly place: PiecePlace;
-  readonly snapshots: string[];
-}
-
 /**
  * Finds messages in all snapshots and the log, in ascending order within each stream. Each segment is read only once. Throws
  * STREAM_NOT_FOUND, BACKUP_EXPIRED and the repository's read errors.
  */
 export async function* findEverywhere(repository: Repository, options: FindOptions): AsyncGenerator<FoundMessage> {
-  const streams = await versionsOf(repository, options);
+  const { ids, streams } = await readRecordUses(repository, options);
   const reader = new SegmentReader();
   const followed = await followedSegments(repository, new Set(streams.keys()), options);
-  for (const [stream, versions] of streams)
-    yield* findInStream(repository, reader, { stream, versions, followed: followed.get(stream) ?? [] }, options);
+  for (const [stream, records] of streams) {
+    const segments = await SegmentOwners.read(repository, records.all, options.signal);
+    segments.addFollowed(followed.get(stream) ?? []);
+    yield* findInStream(repository, reader, { stream, ids, segments }, options);
+  }
 }
 
 /** The segments of these streams that are stored in the log. */
@@ -83,13 +83,19 @@ async function followedSegments(
   return found;
 }
 
-async function versionsOf(
+/** The records of the selected streams. Their positions are indexes of `ids`, the snapshots. */
+async function readRecordUses(
   repository: Repository,
-  { streams: typed, onDamaged }: Pick<FindOptions, "streams" | "onDamaged">,
-): Promise<ReadonlyMap<string, readonly Version[]>> {
+  { streams: typed, onDamaged, signal }: Pick<FindOptions, "streams" | "onDamaged" | "signal">,
+): Promise<{ readonly ids: readonly string[]; readonly streams: ReadonlyMap<string, RecordUses> }> {
   const names = await withAccountKeys(repository, typed);
-  const streams = new Map<string, Map<string, Version>>();
   const missing = new Set(names);
+  const streams = new ByStream((stream) => {
+    const matching = names.filter((name) => matchesStreamName(stream, name));
+    for (const name of matching) missing.delete(name);
+    return names.length === 0 || matching.length > 0 ? new RecordUses() : undefined;
+  });
+  const ids: string[] = [];
   const expired = new Set<string>();
   let newest: readonly StreamEntry[] = [];
   const skip = ({ id }: SnapshotName, error: RelightError): void => {
@@ -97,19 +103,12 @@ async function versionsOf(
     onDamaged(id);
   };
   for await (const snapshot of readableSnapshots(repository, await repository.snapshots(), skip)) {
+    signal?.throwIfAborted();
     newest = snapshot.streams;
     for (const name of missing)
       if (snapshot.expired?.some((stream) => matchesStreamName(stream, name))) expired.add(name);
-    for (const entry of snapshot.streams) {
-      const found = names.filter((one) => matchesStreamName(entry, one));
-      if (names.length > 0 && found.length === 0) continue;
-      for (const one of found) missing.delete(one);
-      const versions = streams.get(keyOf(entry)) ?? new Map<string, Version>();
-      streams.set(keyOf(entry), versions);
-      const version = versions.get(pieceLocationKey(entry.record)) ?? { place: entry.record, snapshots: [] };
-      versions.set(pieceLocationKey(entry.record), version);
-      version.snapshots.push(snapshot.id);
-    }
+    for (const entry of snapshot.streams) streams.get(entry)?.add(entry, ids.length);
+    ids.push(snapshot.id);
   }
   const withoutBackups = [...missing].find((name) => expired.has(name));
   if (withoutBackups !== undefined) {
@@ -118,61 +117,52 @@ async function versionsOf(
     });
   }
   const meant = names.map((name) => (missing.has(name) ? streamMeant(name, newest) : name));
-  if (meant.some((name, at) => name !== names[at])) return await versionsOf(repository, { streams: meant, onDamaged });
+  if (meant.some((name, at) => name !== names[at]))
+    return await readRecordUses(repository, { streams: meant, onDamaged, signal });
   const [first] = missing;
   if (first !== undefined)
     throw new RelightError("STREAM_NOT_FOUND", `stream ${first} not found in any snapshot${didYouMean(first, newest)}`);
-  return new Map([...streams].map(([stream, versions]) => [stream, [...versions.values()]]));
+  return { ids, streams: new Map([...streams.all].flatMap(([key, records]) => (records ? [[key, records]] : []))) };
+}
+
+interface SearchedStream {
+  readonly stream: string;
+  readonly ids: readonly string[];
+  readonly segments: SegmentOwners;
 }
 
 async function* findInStream(
   repository: Repository,
   reader: SegmentReader,
-  {
-    stream,
-    versions,
-    followed,
-  }: { readonly stream: string; readonly versions: readonly Version[]; readonly followed: readonly Segment[] },
+  { stream, ids, segments }: SearchedStream,
   { select = {}, signal, onRead }: FindOptions,
 ): AsyncGenerator<FoundMessage> {
-  const segments = new Map<string, { readonly segment: Segment; readonly owners: [StreamRecord, Version][] }>();
   const objects = ObjectSubjects.of(select.subjects);
   const isSelected = (segment: Segment): boolean => {
     const { first, last } = segment;
     const isInRange = last >= (select.firstSequence ?? 0) && first <= (select.lastSequence ?? Number.POSITIVE_INFINITY);
     return isInRange && (objects?.mayBeIn(segment, SequenceRanges.from([[first, last]])) ?? true);
   };
-  for (const segment of followed.filter(isSelected)) segments.set(pieceLocationKey(segment), { segment, owners: [] });
-  for (const version of versions) {
-    const record = await repository.readRecord(version.place);
-    for (const segment of record.segments.filter(isSelected)) {
-      const known = segments.get(pieceLocationKey(segment)) ?? { segment, owners: [] };
-      segments.set(pieceLocationKey(segment), known);
-      known.owners.push([record, version]);
-    }
-  }
-  const total = [...segments.values()].reduce((sum, { segment }) => sum + segment.length, 0);
+  const inOrder = segments.all.filter(isSelected).sort((a, b) => a.first - b.first);
+  const total = sum(inOrder.map(({ length }) => length));
   const filter = new InterruptibleFilter(select, signal);
   // Several segments can hold the same message, so it is buffered until the last of them is read.
-  const waiting = new Map<string, { readonly message: ArchivedMessage; readonly versions: Set<Version> }>();
+  const waiting = new Map<string, { readonly message: ArchivedMessage; readonly having: SnapshotSpan }>();
   let done = 0;
-  const inOrder = [...segments.values()].map(({ segment }) => segment).sort((a, b) => a.first - b.first);
   const pieces: AsyncIterable<SegmentEntries> = objects?.isMetadataOnly
     ? readWithoutChunks(repository, inOrder)
     : repository.readPieces(inOrder);
   for await (const [segment, entries, isMetadataPiece] of pieces) {
-    const { owners = [] } = segments.get(pieceLocationKey(segment)) ?? {};
     signal?.throwIfAborted();
     yield* ready(segment.first);
+    let snapshotsWith: ((sequence: number) => SnapshotSpan | undefined) | undefined;
     const take = (batch: EntryBatch): void => {
       for (const message of archivedMessages(batch)) {
-        const having = owners.filter(([{ live }]) => live.has(message.sequence));
-        // A segment of the log has no owner, and the stream once had each of its messages.
-        if (having.length === 0 && owners.length > 0) continue;
+        snapshotsWith ??= segments.snapshotsWith(segment);
+        const having = snapshotsWith(message.sequence);
+        if (having === undefined) continue;
         const key = `${message.sequence} ${message.time} ${message.subject}`;
-        const known = waiting.get(key) ?? { message, versions: new Set() };
-        waiting.set(key, known);
-        for (const [, version] of having) known.versions.add(version);
+        waiting.set(key, { message, having: joinSpans(having, waiting.get(key)?.having) });
       }
     };
     const found = reader.read(entries, (batch) => filter.add(batch, take));
@@ -185,10 +175,10 @@ async function* findInStream(
 
   function* ready(before: number): Generator<FoundMessage> {
     const ended = [...waiting].filter(([, { message }]) => message.sequence < before);
-    for (const [key, { message, versions: having }] of ended.sort(([, a], [, b]) => order(a.message, b.message))) {
+    for (const [key, { message, having }] of ended.sort(([, a], [, b]) => order(a.message, b.message))) {
       waiting.delete(key);
-      const ids = [...having].flatMap(({ snapshots }) => snapshots).sort();
-      yield { stream, message, snapshots: { count: ids.length, first: ids[0] ?? "", last: ids.at(-1) ?? "" } };
+      const [first = "", last = ""] = [ids[having.first], ids[having.last]];
+      yield { stream, message, snapshots: { count: having.snapshots, first, last } };
     }
   }
 }

@@ -10,6 +10,7 @@ import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
+import { ByStream } from "../../repository/snapshots/by-stream.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { isRepeat, type Snapshot, type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
@@ -33,6 +34,8 @@ export interface SnapshotList {
   readonly snapshots: readonly ListedSnapshot[];
   /** How many older ones were not read. */
   readonly older: number;
+  /** How many are not in the requested period. */
+  readonly outside: number;
   /** The ids of snapshots that cannot be read. */
   readonly damaged: readonly string[];
   /** Also those of the snapshots that were not read. */
@@ -43,14 +46,20 @@ export interface SnapshotList {
   readonly log: Awaited<ReturnType<typeof logExtent>>;
 }
 
-/**
- * Lists the backup runs of a repository, with what else has happened to its streams. `named`: only those with these
- * streams. `last`: only so many of the newest.
- */
+export interface SnapshotFilter {
+  /** Only snapshots with one of these streams. */
+  readonly streams?: readonly string[] | undefined;
+  /** Only snapshots from this period, with both ends included. The others are not read. */
+  readonly since?: Date | undefined;
+  readonly until?: Date | undefined;
+  /** Only so many of the newest. */
+  readonly last?: number | undefined;
+}
+
+/** Lists the backup runs of a repository, with what else has happened to its streams. */
 export async function listSnapshots(
   repository: Repository,
-  named: readonly string[] = [],
-  last = Number.POSITIVE_INFINITY,
+  { streams: named = [], since, until, last = Number.POSITIVE_INFINITY }: SnapshotFilter = {},
 ): Promise<SnapshotList> {
   const latest = [...(await latestEntries(repository)).values()];
   const names = await withAccountKeys(repository, named, latest);
@@ -67,11 +76,13 @@ export async function listSnapshots(
   const damaged: string[] = [];
   const setAside = new Set((await repository.setAsideSnapshots()).map(({ id }) => id));
   const { withSetAside } = repository;
-  const stored = await withSetAside.snapshots();
+  const listed = await withSetAside.snapshots();
+  const stored = listed.filter(({ time }) => time >= (since ?? time) && time <= (until ?? time));
+  const isMeantStream = new ByStream(isMeant);
   let older = 0;
   const reading = readableSnapshots(withSetAside, stored.toReversed(), ({ id }) => damaged.unshift(id));
   for await (const { id, shard, finished, addedBytes, ...whole } of reading) {
-    const streams = whole.streams.filter((one) => names.length === 0 || (isMeant(one) && wasPresent(one)));
+    const streams = whole.streams.filter((one) => names.length === 0 || (isMeantStream.get(one) && wasPresent(one)));
     const unexpected = whole.unexpected.filter(isMeant);
     if (names.length > 0 && streams.length + unexpected.length === 0) continue;
     const differing = streams.filter((entry) => differencesOf(entry).length > 0).map(keyOf);
@@ -101,6 +112,7 @@ export async function listSnapshots(
   return {
     snapshots,
     older,
+    outside: listed.length - stored.length,
     damaged,
     holds,
     restores: all.filter(isMeant),

@@ -1,12 +1,15 @@
 import { type LogExtent, logExtent } from "../../repository/log/log-names.ts";
-import { byPlace, type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
+import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { splitPacks } from "../../repository/retention/split-packs.ts";
-import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { ByStream } from "../../repository/snapshots/by-stream.ts";
+import { IndexPages, SeenSlices } from "../../repository/snapshots/index-pages.ts";
+import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { NeededRecords } from "../../repository/snapshots/needed-records.ts";
-import { withSegments } from "../../repository/snapshots/record-index.ts";
-import { wasPresent } from "../../repository/snapshots/snapshot.ts";
-import { decodeRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { inStoreOrder, RecordUses } from "../../repository/snapshots/record-uses.ts";
+import { smallReadConcurrency } from "../../repository/snapshots/scan-snapshots.ts";
+import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import { decodeRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { dayMs } from "../../time/duration.ts";
@@ -44,59 +47,60 @@ export interface RepositoryStats {
   readonly log?: LogExtent | undefined;
 }
 
-/** Records that are read in parallel. */
-const concurrency = 16;
-
 /** Counts what is in a repository. Needs no key for messages. Throws what reading the catalogue throws. */
 export async function repositoryStats(repository: Repository, signal?: AbortSignal): Promise<RepositoryStats> {
   const names = await repository.snapshots();
   const lastTime = names.at(-1)?.time.getTime() ?? 0;
-  const records = new Map<string, { readonly place: PiecePlace; uses: number }>();
-  const sizes = new Map<string, StreamSizeCounter>();
-  const sizeOf = (stream: Pick<StreamRecord, "account" | "stream">): StreamSizeCounter => {
-    const size = sizes.get(keyOf(stream)) ?? new StreamSizeCounter(lastTime);
-    sizes.set(keyOf(stream), size);
-    return size;
-  };
+  const streams = new ByStream(() => ({ size: new StreamSizeCounter(lastTime), records: new RecordUses() }));
   const added = { day: 0, week: 0, month: 0 };
-  for await (const { streams, addedBytes, finished } of readableSnapshots(repository, names)) {
+  const positions = new Map(names.map(({ id }, position) => [id, position]));
+  const onSnapshot = ({ id, streams: entries, addedBytes, finished }: Snapshot): void => {
     signal?.throwIfAborted();
+    const position = positions.get(id);
+    // It is set aside, or newer than the listing.
+    if (position === undefined) return;
     const days = (lastTime - Date.parse(finished)) / dayMs;
     if (days < 1) added.day += addedBytes;
     if (days < 7) added.week += addedBytes;
     if (days < 30) added.month += addedBytes;
-    for (const entry of streams) {
-      const { record } = entry;
-      sizeOf(entry).addBackup(entry.takenAt);
-      const known = records.get(pieceLocationKey(record)) ?? { place: record, uses: 0 };
-      records.set(pieceLocationKey(record), known);
-      if (wasPresent(entry)) known.uses++;
+    for (const entry of entries) {
+      const { size, records } = streams.get(entry);
+      size.addBackup(entry.takenAt);
+      records.add(entry, position);
     }
-  }
+  };
+  const { needed, spare } = await splitPacks(repository, currentDate(), { onSnapshot });
   let fullBytes = 0;
   const latest = await latestEntries(repository);
   const counter = await DeletedCounter.begin(repository, latest, {
     signal,
-    onChange: (change) => sizeOf(change).addChange(change),
+    onChange: (change) => streams.get(change).size.addChange(change),
   });
-  const readPiece = (place: PiecePlace): Promise<Uint8Array> => repository.readPiece(place);
+  const pages = new IndexPages((place) => repository.readPiece(place));
+  const seenSlices = new Map<string, SeenSlices>();
   const lastBytes = new Map<string, number>();
   const neededRecords = new NeededRecords(async (place) => {
     signal?.throwIfAborted();
-    const record = await withSegments(decodeRecord(await readPiece(place)), readPiece);
+    const stored = decodeRecord(await repository.readPiece(place));
+    const { size, records } = streams.get(stored);
+    // A segment counts once in each history of its stream, and is growth only if no earlier record has it.
+    const scope = [keyOf(stored), counter.historyOf(stored), size.isRecent(stored)].join();
+    const seen = seenSlices.getOrInsertComputed(scope, () => new SeenSlices());
+    const unseen = seen.unseen(stored);
+    seen.add(unseen);
+    const record = await pages.expand(unseen);
     counter.add(place, record);
-    sizeOf(record).addRecord(place, record);
+    size.addRecord(place, record);
     const lastPlace = latest.get(keyOf(record))?.record;
     if (lastPlace && pieceLocationKey(lastPlace) === pieceLocationKey(place))
       lastBytes.set(keyOf(record), record.state.bytes);
-    fullBytes += record.state.bytes * (records.get(pieceLocationKey(place))?.uses ?? 0);
+    fullBytes += record.state.bytes * (records.of(place)?.present ?? 0);
     return record;
   });
-  const places = [...records.values()].map(({ place }) => place).sort(byPlace);
-  await inParallel(places, concurrency, async (place) => void (await neededRecords.addBackup(place)));
-  const { needed, spare } = await splitPacks(repository, currentDate());
+  const backups = inStoreOrder(streams.all.values().map(({ records }) => records));
+  await inParallel(backups, smallReadConcurrency, async ({ record }) => void (await neededRecords.addBackup(record)));
   const [deleted, deletedOf] = await counter.finish({ needed, spare });
-  const counted = Array.from(sizes, ([stream, size]): StreamStats => {
+  const counted = Array.from(streams.all, ([stream, { size }]): StreamStats => {
     const messages = latest.get(stream)?.messages ?? 0;
     return {
       stream,

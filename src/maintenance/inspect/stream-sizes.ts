@@ -30,22 +30,33 @@ interface Piece {
 export class StreamSizeCounter {
   readonly #endMs: number;
   readonly #pieces = new Map<string, Piece>();
-  #oldestBackupMs = Number.POSITIVE_INFINITY;
-  #newestBackupMs = Number.NEGATIVE_INFINITY;
-  #lastBackupBeforeWindowMs = Number.NEGATIVE_INFINITY;
+  /** Times are compared as text, because parsing millions of them takes seconds. */
+  readonly #windowStart: string;
+  #oldestBackup = "";
+  #newestBackup = "";
+  #lastBackupBeforeWindow = "";
   #logBytes = 0;
 
   /** `endMs`: the time of the repository's last snapshot. */
   constructor(endMs: number) {
     this.#endMs = endMs;
+    this.#windowStart = new Date(endMs - growthWindowDays * dayMs).toISOString();
   }
 
   addBackup(takenAt: string): void {
-    const takenMs = Date.parse(takenAt);
-    this.#oldestBackupMs = Math.min(this.#oldestBackupMs, takenMs);
-    this.#newestBackupMs = Math.max(this.#newestBackupMs, takenMs);
-    if (takenMs <= this.#endMs - growthWindowDays * dayMs)
-      this.#lastBackupBeforeWindowMs = Math.max(this.#lastBackupBeforeWindowMs, takenMs);
+    if (takenAt > this.#newestBackup) this.#newestBackup = takenAt;
+    if (this.#oldestBackup === "" || takenAt < this.#oldestBackup) this.#oldestBackup = takenAt;
+    if (takenAt <= this.#windowStart && takenAt > this.#lastBackupBeforeWindow) this.#lastBackupBeforeWindow = takenAt;
+  }
+
+  /** Whether the pieces that this record is the first to need count as growth. Call it after all `addBackup`. */
+  isRecent({ takenAt }: Pick<StreamRecord, "takenAt">): boolean {
+    return Date.parse(takenAt) > this.#baselineMs;
+  }
+
+  /** The oldest backup has all earlier messages, so it is never growth. */
+  get #baselineMs(): number {
+    return Date.parse(this.#lastBackupBeforeWindow || this.#oldestBackup);
   }
 
   addRecord(place: PiecePlace, record: Pick<StreamRecord, "takenAt" | "segments" | "pages">): void {
@@ -65,8 +76,7 @@ export class StreamSizeCounter {
   }
 
   count(): StreamSize {
-    // The oldest backup has all earlier messages, so it is never growth.
-    const baselineMs = Math.max(this.#oldestBackupMs, this.#lastBackupBeforeWindowMs);
+    const baselineMs = this.#baselineMs;
     let bytes = 0;
     let storedBytes = 0;
     let pieceBytes = 0;
@@ -79,7 +89,7 @@ export class StreamSizeCounter {
     }
     const days = Math.max(1, (this.#endMs - baselineMs) / dayMs);
     const logBytes = this.#logBytes;
-    const hasTwoBackups = this.#newestBackupMs > this.#oldestBackupMs;
+    const hasTwoBackups = this.#newestBackup > this.#oldestBackup;
     const dailyGrowthBytes = hasTwoBackups ? Math.round(addedBytes / days) : undefined;
     return { bytes, storedBytes, logBytes, totalBytes: pieceBytes + logBytes, dailyGrowthBytes };
   }

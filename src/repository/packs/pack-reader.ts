@@ -10,6 +10,8 @@ import { ObjectReader } from "./sealed-object.ts";
 
 /** An upper bound for the size of a pack's header. */
 const headBytes = 1024;
+/** Reading the start of a pack up to here costs less than a second request for its header. */
+const nearHeadBytes = 64 * 1024;
 /** How many pack headers are cached. */
 const keptHeads = 1000;
 /** How many bytes of packs are cached. */
@@ -69,7 +71,7 @@ export class PackReader {
 
   /** Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY. */
   async read({ pack, offset, length }: PiecePlace): Promise<Uint8Array> {
-    const [head, bytes] = await Promise.all([this.#know(pack).head, this.#piece(pack, offset, length)]);
+    const [head, bytes] = await this.#withHead(pack, offset, length, () => this.#piece(pack, offset, length));
     try {
       return await head.read(offset, bytes);
     } catch (error) {
@@ -118,10 +120,25 @@ export class PackReader {
   async #readRun<Place>(run: PieceRun<Place>, isShared: boolean): Promise<ReadRun<Place>> {
     const { pack, start, end } = run;
     const length = end - start;
-    const sealed =
-      isShared && length <= smallBytes ? this.#piece(pack, start, length) : this.#part(pack, start, length);
-    const [head, bytes] = await Promise.all([this.#know(pack).head, sealed]);
+    const [head, bytes] = await this.#withHead(pack, start, length, () =>
+      isShared && length <= smallBytes ? this.#piece(pack, start, length) : this.#part(pack, start, length),
+    );
     return { run, head, bytes };
+  }
+
+  /** The first read near the start of a pack gets the header in the same request. Any other uses `read`. */
+  async #withHead(
+    pack: string,
+    offset: number,
+    length: number,
+    read: () => Promise<Uint8Array>,
+  ): Promise<readonly [ObjectReader, Uint8Array]> {
+    const isNearHead = offset + length <= nearHeadBytes;
+    if (this.#known.has(pack) || !isNearHead) return await Promise.all([this.#know(pack).head, read()]);
+    const start = this.#part(pack, 0, Math.max(headBytes, offset + length));
+    const known = this.#know(pack, start);
+    known.pieces++;
+    return await Promise.all([known.head, start.then((bytes) => bytes.subarray(offset, offset + length))]);
   }
 
   async #piece(pack: string, offset: number, length: number): Promise<Uint8Array> {
@@ -136,17 +153,18 @@ export class PackReader {
     return this.#objects.get(pack, { offset, length });
   }
 
-  #know(pack: string): KnownPack {
+  /** `start`: the pack's first bytes, if they are requested already. */
+  #know(pack: string, start?: Promise<Uint8Array>): KnownPack {
     return cached(this.#known, pack, keptHeads, () => {
-      const head = this.#open(pack);
+      const head = this.#open(pack, start);
       // Another attempt may succeed.
       head.catch(() => this.#known.delete(pack));
       return { pieces: 0, head };
     });
   }
 
-  async #open(pack: string): Promise<ObjectReader> {
-    return await ObjectReader.open(objectOf(pack), await this.#part(pack, 0, headBytes), this.#keys());
+  async #open(pack: string, start = this.#part(pack, 0, headBytes)): Promise<ObjectReader> {
+    return await ObjectReader.open(objectOf(pack), await start, this.#keys());
   }
 
   #content(pack: string): Promise<Uint8Array> {

@@ -43,9 +43,11 @@ export async function readDifferences(
   const byStream = Map.groupBy(await readAll<Difference>(repository, differenceKind, { listed }), keyOf);
   // A time from a clock that was ahead would mark all backups until then.
   const right = (time: string): string => repository.timeline?.corrections.ofTime(time) ?? time;
-  return ({ takenAt, lastSequence, ...entry }) =>
+  if (byStream.size === 0) return () => [];
+  return (entry) =>
     (byStream.get(keyOf(entry)) ?? []).filter(
-      ({ from, until, first }) => right(from) <= takenAt && takenAt <= right(until) && first <= lastSequence,
+      ({ from, until, first }) =>
+        right(from) <= entry.takenAt && entry.takenAt <= right(until) && first <= entry.lastSequence,
     );
 }
 

@@ -1,7 +1,8 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { readAhead } from "../../system/in-parallel.ts";
+import { ByStream } from "../snapshots/by-stream.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
-import { keyOf, readUndamaged } from "../snapshots/latest-entries.ts";
+import { readUndamaged } from "../snapshots/latest-entries.ts";
+import { scanSnapshots } from "../snapshots/scan-snapshots.ts";
 import { isFromRelease, isRepeat, type Snapshot, type StreamEntry } from "../snapshots/snapshot.ts";
 import type { Positions } from "./plan-retention.ts";
 
@@ -26,8 +27,7 @@ export interface StreamHistory extends Pick<StreamEntry, "account" | "stream"> {
  * ones, until retention removes something.
  */
 export class BackupHistories {
-  /** By "ACCOUNT/STREAM". */
-  streams = new Map<string, StreamHistory>();
+  #streams = new ByStream(emptyHistory);
   /** The ids of the snapshots that cannot be read. */
   damaged = new Set<string>();
   /** The positions of the runs that had streams and backed up none of them. */
@@ -36,6 +36,11 @@ export class BackupHistories {
   restatements: Positions = new SequenceRanges();
   #names: readonly SnapshotName[] = [];
   #expiryNotes = "";
+
+  /** By "ACCOUNT/STREAM". */
+  get streams(): ReadonlyMap<string, StreamHistory> {
+    return this.#streams.all;
+  }
 
   /** `names`: the current listing. Throws the store's errors, and OBJECT_MISSING if a snapshot is deleted meanwhile. */
   async update(catalogue: Catalogue, names: readonly SnapshotName[]): Promise<this> {
@@ -46,8 +51,8 @@ export class BackupHistories {
     if (position === 0) this.#clear();
     // If a read fails, the next call starts over.
     this.#names = [];
-    const read = async (name: SnapshotName) => [name.id, await readUndamaged(catalogue, name)] as const;
-    for await (const [id, snapshot] of readAhead(names.slice(position), 8, read)) {
+    const read = (name: SnapshotName) => readUndamaged(catalogue, name);
+    for await (const [{ id }, snapshot] of scanSnapshots(names.slice(position), read)) {
       position++;
       if (snapshot === undefined) this.damaged.add(id);
       else this.#add(snapshot, position);
@@ -57,7 +62,7 @@ export class BackupHistories {
   }
 
   #clear(): void {
-    this.streams = new Map();
+    this.#streams = new ByStream(emptyHistory);
     this.damaged = new Set();
     this.failedRuns = new SequenceRanges();
     this.restatements = new SequenceRanges();
@@ -65,11 +70,11 @@ export class BackupHistories {
 
   #add(snapshot: Snapshot, position: number): void {
     const { id, streams, expired = [] } = snapshot;
-    for (const name of expired) addPosition(this.#historyOf(name).expired, position);
+    for (const name of expired) addPosition(this.#streams.get(name).expired, position);
     let hasBackup = expired.some((entry) => !isRepeat(entry, snapshot));
     let repeatsOnlyLastBackups = true;
     for (const entry of streams) {
-      const history = this.#historyOf(entry);
+      const history = this.#streams.get(entry);
       const lastTakenAt = history.last?.entry.takenAt ?? "";
       repeatsOnlyLastBackups &&= entry.takenAt === lastTakenAt;
       // A repeat stands for the backup if no earlier snapshot has it: that one is gone, or its run was killed.
@@ -87,20 +92,14 @@ export class BackupHistories {
     addPosition(this.failedRuns, position);
     if (isFromRelease(snapshot) && repeatsOnlyLastBackups) addPosition(this.restatements, position);
   }
-
-  #historyOf({ account, stream }: Pick<StreamEntry, "account" | "stream">): StreamHistory {
-    const key = keyOf({ account, stream });
-    const history = this.streams.get(key) ?? {
-      account,
-      stream,
-      stored: new SequenceRanges(),
-      expired: new SequenceRanges(),
-      uncounted: new SequenceRanges(),
-    };
-    this.streams.set(key, history);
-    return history;
-  }
 }
+
+const emptyHistory = (name: Pick<StreamEntry, "account" | "stream">): StreamHistory => ({
+  ...name,
+  stored: new SequenceRanges(),
+  expired: new SequenceRanges(),
+  uncounted: new SequenceRanges(),
+});
 
 /** An imported snapshot can list a stream twice. */
 function addPosition(positions: Positions, position: number): void {

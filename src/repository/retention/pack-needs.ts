@@ -4,10 +4,13 @@ import { type PackBytes, packBytesOf } from "../packs/trimmed-pack.ts";
 import type { Repository } from "../repository.ts";
 import { pendingPacks } from "../runs/prune-notes.ts";
 import { isArchived } from "../runs/usable-packs.ts";
+import { ByStream } from "../snapshots/by-stream.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
 import { unlessOutOfReach } from "../snapshots/latest-entries.ts";
 import { metadataPieceOf } from "../snapshots/metadata-piece.ts";
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
+import { inStoreOrder, RecordUses } from "../snapshots/record-uses.ts";
+import { scanSnapshots, smallReadConcurrency } from "../snapshots/scan-snapshots.ts";
 import { packsOf } from "../snapshots/snapshot.ts";
 
 /** A pack, and the bytes of it that the backups need, including its header. */
@@ -15,8 +18,6 @@ export interface PackNeed {
   readonly pack: PackObject;
   readonly needed: PackBytes;
 }
-
-const concurrency = 8;
 
 /**
  * Finds what the backups need of each pack that may be trimmed. It leaves out the packs of pending runs, archived packs,
@@ -44,13 +45,14 @@ export function readPackNeeds(repository: Repository, now: Date): Promise<readon
       },
     });
     const untouchable = new Set(pending.packs);
-    for (const name of names.values()) {
-      const { streams } = expired.removeFrom(await repository.readWholeSnapshot(name));
-      await inParallel(streams, concurrency, async (entry) => {
-        if (await pieces.addBackup(entry.record)) return;
-        for (const pack of packsOf({ streams: [entry] })) untouchable.add(pack);
-      });
-    }
+    const backups = new ByStream(() => new RecordUses());
+    for await (const [{ time }, snapshot] of scanSnapshots([...names.values()], (name) =>
+      repository.readWholeSnapshot(name),
+    ))
+      for (const entry of expired.removeFrom(snapshot).streams) backups.get(entry).add(entry, +time);
+    await inParallel(inStoreOrder(backups.all.values()), smallReadConcurrency, async (backup) => {
+      if (!(await pieces.addBackup(backup.record))) packsOf({ streams: [backup] }, untouchable);
+    });
     const header = packBytesOf({ offset: 0, length: await repository.packHeadBytes() });
     const used = new Set(pieces.packs);
     const trimmable = packs

@@ -95,7 +95,7 @@ async function prune(
   const now = await repository.store.now();
   const isDue = new Set([...duePacks(notes, now), ...(dryRun ? packsIn(early) : [])]);
   const unwanted = dryRun ? new Set<string>() : await unwantedNames(repository, writes);
-  const split = await splitPacks(repository, now, onProgress, unwanted);
+  const split = await splitPacks(repository, now, { onProgress, unwanted });
   // This follows the reading of the snapshots, so it also finds one that has vanished meanwhile.
   const { missing } = await findMissingSnapshots(repository);
   const keepsAll = missing.length > 0;

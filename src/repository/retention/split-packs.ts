@@ -1,13 +1,19 @@
 import { ignoring } from "../../errors.ts";
-import { inParallel } from "../../system/in-parallel.ts";
 import { pendingPacks } from "../runs/prune-notes.ts";
-import type { Catalogue, PackObject } from "../snapshots/catalogue.ts";
-import { packsOf } from "../snapshots/snapshot.ts";
+import type { Catalogue, PackObject, SnapshotName } from "../snapshots/catalogue.ts";
+import { scanSnapshots } from "../snapshots/scan-snapshots.ts";
+import { packsOf, type Snapshot } from "../snapshots/snapshot.ts";
 
 /** Reports progress: first snapshots read, then packs deleted. */
 export type PruneListener = (what: "snapshots" | "packs", done: number, total: number) => void;
 
-const concurrency = 8;
+interface SplitOptions {
+  readonly onProgress?: PruneListener | undefined;
+  /** The object names of the snapshots that a `forget` could not delete. */
+  readonly unwanted?: ReadonlySet<string>;
+  /** Gets each snapshot, oldest first, so that the caller need not read them again. */
+  readonly onSnapshot?: (snapshot: Snapshot) => void;
+}
 
 /**
  * Separates the packs that snapshots or runs need from the rest. `now` must be read before the call. Throws if reading
@@ -16,8 +22,7 @@ const concurrency = 8;
 export async function splitPacks(
   { withSetAside: repository }: Catalogue,
   now: Date,
-  onProgress?: PruneListener,
-  unwanted: ReadonlySet<string> = new Set(),
+  options: SplitOptions = {},
 ): Promise<{
   readonly needed: readonly PackObject[];
   readonly spare: readonly PackObject[];
@@ -29,7 +34,7 @@ export async function splitPacks(
   const packs = await repository.packs();
   // The order matters: read the clock, then the notes of runs, then the snapshots that replace those notes.
   const pending = await pendingPacks(repository, now);
-  const { wanted, others, siteRecords: named } = await readNeeds(repository, unwanted, onProgress);
+  const { wanted, others, siteRecords: named } = await readNeeds(repository, options);
   const { since } = pending;
   const isWanted = ({ id, modified }: PackObject): boolean =>
     pending.packs.has(id) || wanted.has(id) || modified.getTime() >= since;
@@ -45,20 +50,21 @@ export async function splitPacks(
 /** The packs of the wanted snapshots and of the others, and the site records that any of them names. */
 async function readNeeds(
   repository: Catalogue,
-  unwanted: ReadonlySet<string>,
-  onProgress: PruneListener | undefined,
+  { unwanted, onProgress, onSnapshot }: SplitOptions,
 ): Promise<Record<"wanted" | "others" | "siteRecords", ReadonlySet<string>>> {
   const wanted = new Set<string>();
   const others = new Set<string>();
   const siteRecords = new Set<string>();
   const names = await repository.snapshots();
   let done = 0;
-  await inParallel(names, concurrency, async (name) => {
+  // A snapshot may have been forgotten since it was listed.
+  const read = (name: SnapshotName) => repository.readSnapshot(name).catch(ignoring("OBJECT_MISSING"));
+  for await (const [{ name }, snapshot] of scanSnapshots(names, read)) {
     onProgress?.("snapshots", done++, names.length);
-    // It may have been forgotten since it was listed.
-    const snapshot = await repository.readSnapshot(name).catch(ignoring("OBJECT_MISSING"));
-    for (const pack of snapshot ? packsOf(snapshot) : []) (unwanted.has(name.name) ? others : wanted).add(pack);
-    if (snapshot?.siteRecord !== undefined) siteRecords.add(snapshot.siteRecord);
-  });
+    if (snapshot === undefined) continue;
+    packsOf(snapshot, unwanted?.has(name) ? others : wanted);
+    if (snapshot.siteRecord !== undefined) siteRecords.add(snapshot.siteRecord);
+    onSnapshot?.(snapshot);
+  }
   return { wanted, others, siteRecords };
 }

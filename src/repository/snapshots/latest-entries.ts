@@ -1,11 +1,11 @@
 // Finds the latest backup of each stream. Every snapshot repeats the entries of the previous one, but the newest snapshot
 // alone is not enough: overlapping runs do not see each other's results. So the last few snapshots are merged.
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
-import { readAhead } from "../../system/in-parallel.ts";
 import { isWithheld, unlessWithheld } from "../store/store.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
 import { withoutReleased } from "./releases.ts";
+import { scanSnapshots } from "./scan-snapshots.ts";
 import { isInShard, type Shard } from "./shard.ts";
 import { overlaps } from "./shard-cover.ts";
 import { lastShardRuns, newestRuns, type RunSearch } from "./shard-runs.ts";
@@ -176,5 +176,5 @@ export async function* readableSnapshots(
       if (error.code !== "OBJECT_MISSING") onDamaged?.(name, error);
       return undefined;
     });
-  for await (const snapshot of readAhead(names, 4, read)) if (snapshot) yield snapshot;
+  for await (const [, snapshot] of scanSnapshots(names, read)) if (snapshot) yield snapshot;
 }

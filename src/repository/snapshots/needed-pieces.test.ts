@@ -78,7 +78,7 @@ describe("RT-29: a backup needs", () => {
     );
     for (const name of Object.keys(slices)) assert.equal(await pieces.addBackup(piece(name)), true);
     assert.deepEqual(pieces.packs.toSorted(), ["copy", "page", "r1", "r2", "r3", "r4", "s1", "s2", "s3"]);
-    assert.deepEqual(reported, ["page", "copy", "s1", "s2", "s2", "s3"]);
+    assert.deepEqual(reported, ["page", "copy", "s1", "s2", "s3"]);
     assert.deepEqual([...pieces.bytesIn("s1")], [[10, 11]]);
     assert.equal(pieces.bytesIn("other").count, 0);
   });

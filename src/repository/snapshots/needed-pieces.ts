@@ -1,13 +1,12 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { type PiecePlace, pieceLocationKey } from "../packs/pack-writer.ts";
+import type { PiecePlace } from "../packs/pack-writer.ts";
 import type { PackBytes } from "../packs/trimmed-pack.ts";
+import { IndexPages, SeenSlices } from "./index-pages.ts";
 import { isOutOfReach, isUnreadable } from "./latest-entries.ts";
 import { NeededRecords, type VisitedRecord } from "./needed-records.ts";
-import { withSegments } from "./record-index.ts";
 import {
   decodeRecord,
   isSlice,
-  type PageSlice,
   piecesOfRecord,
   type Segment,
   type StoredRecord,
@@ -32,10 +31,12 @@ export class NeededPieces {
   readonly #records = new NeededRecords((place) => this.#addStored(place));
   /** By pack, the length of the piece at each offset. */
   readonly #pieces = new Map<string, Map<number, number>>();
-  readonly #visitedSlices = new Set<string>();
+  readonly #pages: IndexPages;
+  readonly #seenSlices = new SeenSlices();
 
   constructor(read: ReadPiece, listener: PieceListener = {}) {
     this.#read = read;
+    this.#pages = new IndexPages(read);
     this.#listener = listener;
   }
 
@@ -83,27 +84,23 @@ export class NeededPieces {
   }
 
   async #addListed(stored: StoredRecord): Promise<void> {
-    // Thousands of records share the same slices of index pages, so each slice is expanded only once.
-    const listed = stored.listed.filter((item) => !isSlice(item) || !this.#visitedSlices.has(sliceKey(item)));
-    const slices = listed.filter(isSlice);
-    for (const copy of slices.flatMap(({ page }) => page)) {
+    const unseen = this.#seenSlices.unseen(stored);
+    for (const copy of unseen.listed.filter(isSlice).flatMap(({ page }) => page)) {
       if (this.has(copy)) continue;
       this.#add(copy);
       await this.#listener.onPageCopy?.(copy);
     }
-    for (const segment of (await withSegments({ ...stored, listed }, this.#read)).segments) {
+    for (const segment of (await this.#pages.expand(unseen)).segments) {
       this.#add(segment);
       this.#listener.onSegment?.(segment);
     }
-    for (const slice of slices) this.#visitedSlices.add(sliceKey(slice));
+    this.#seenSlices.add(unseen);
   }
 
   #add({ pack, offset, length }: PiecePlace): void {
     this.#pieces.set(pack, (this.#pieces.get(pack) ?? new Map()).set(offset, length));
   }
 }
-
-const sliceKey = ({ page, from, count }: PageSlice): string => `${page.map(pieceLocationKey).join()} ${from} ${count}`;
 
 function throwUnlessUnreadable(error: unknown): void {
   if (!isUnreadable(error) && !isOutOfReach(error)) throw error;

@@ -3,7 +3,8 @@ import { describe, it } from "node:test";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { type PiecePlace, pieceLocationKey } from "../packs/pack-writer.ts";
 import type { PieceWriter } from "./catalogue.ts";
-import { storeRecord, withSegments } from "./record-index.ts";
+import { IndexPages } from "./index-pages.ts";
+import { storeRecord } from "./record-index.ts";
 import { decodeRecord, isSlice, type Segment, type StreamRecord } from "./stream-record.ts";
 
 /** Keeps the records of one stream in memory. */
@@ -35,7 +36,7 @@ class Records {
     const read = async (place: PiecePlace): Promise<Uint8Array> =>
       (named.has(place.pack) && this.#pieces.get(pieceLocationKey(place))) || assert.fail(`${place.pack} is not named`);
     const stored = decodeRecord(await read(record));
-    this.last = await withSegments(stored, read);
+    this.last = await new IndexPages(read).expand(stored);
     assert.equal(this.last.segments.map(pieceLocationKey).join(), segments.map(pieceLocationKey).join());
     assert.ok(segments.every(({ pack }) => named.has(pack)));
     return stored.listed.filter(isSlice).length;

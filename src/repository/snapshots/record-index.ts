@@ -1,19 +1,13 @@
-// Writes and reads stream records whose segment lists are partly stored in shared index pages. See plan-index.ts.
-import { readAhead } from "../../system/in-parallel.ts";
-import type { PiecePlace } from "../packs/pack-writer.ts";
 import type { PieceWriter } from "./catalogue.ts";
-import { isUnreadable } from "./latest-entries.ts";
 import { type IndexPart, planIndex } from "./plan-index.ts";
 import { withNeededOutlines } from "./segment-outline.ts";
 import type { StreamEntry } from "./snapshot.ts";
 import {
   encodeRecord,
   type IndexPage,
-  isSlice,
   type PageSlice,
   packsOfRecord,
   type Segment,
-  type StoredRecord,
   type StreamRecord,
 } from "./stream-record.ts";
 
@@ -71,37 +65,4 @@ export const storedBytesOf = (listed: readonly (Segment | PageSlice)[]): number 
 async function storePage({ pages }: RecordWriters, segments: readonly Segment[]): Promise<IndexPage> {
   const content = Buffer.from(JSON.stringify(segments));
   return { copies: await Promise.all(pages.map((writer) => writer.add(content))), segments };
-}
-
-type ReadPiece = (place: PiecePlace) => Promise<Uint8Array>;
-
-/** Pages that are read in parallel. */
-const concurrency = 12;
-
-/** Reads the pages of a record. Throws what `read` throws, if no copy of a page can be read. */
-export async function withSegments(stored: StoredRecord, read: ReadPiece): Promise<StreamRecord> {
-  const { listed, ...record } = stored;
-  const pageKey = ({ page: [first] }: PageSlice): string => `${first?.pack} ${first?.offset}`;
-  const copiesByPage = new Map(listed.filter(isSlice).map((slice) => [pageKey(slice), slice.page]));
-  const reading = readAhead(
-    [...copiesByPage],
-    concurrency,
-    async ([key, copies]) => [key, await readPage(copies, read)] as const,
-  );
-  const pages = new Map(await Array.fromAsync(reading));
-  const segments = listed.flatMap((item) =>
-    isSlice(item) ? (pages.get(pageKey(item)) as IndexPage).segments.slice(item.from, item.from + item.count) : item,
-  );
-  return { ...record, segments, ...(pages.size > 0 && { pages: [...pages.values()] }) };
-}
-
-/** Falls back to the next copy if one is unreadable. */
-async function readPage(copies: readonly PiecePlace[], read: ReadPiece): Promise<IndexPage> {
-  for (let index = 0; ; index++) {
-    try {
-      return { copies, segments: JSON.parse(new TextDecoder().decode(await read(copies[index] as PiecePlace))) };
-    } catch (error) {
-      if (!isUnreadable(error) || index === copies.length - 1) throw error;
-    }
-  }
 }

@@ -168,6 +168,9 @@ type StoredEntry = readonly [
   ...beforeLosses: string[],
 ];
 
+/** The elements of a stored entry before `beforeLosses`. */
+const fixedElements = 8;
+
 /** The encoding is compact, because even a run without changes lists every stream. */
 export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot): object {
   const packs = [...new Set(streams.flatMap((entry) => [entry.record.pack, ...entry.packs]))];
@@ -240,44 +243,34 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
     ...rest
   } = ofShard;
   const saved = new Set(safety ?? savedByOlderRelease(ofShard));
+  const accountsByName = new Map(Object.entries(accounts ?? {}));
   const shard = shardOfId(id);
   const name = (at: number): string => packs[at] as string;
-  const comparedOf = (index: number): Pick<StreamEntry, "compared"> => {
+  const decodeEntry = (stored: StoredEntry, index: number): StreamEntry => {
+    const [account, stream, [pack, offset, length], packIndexes, messages, lastSequence, takenAt, vanishedAt] = stored;
+    // Assignments instead of spreads, because a scan of all snapshots decodes millions of entries.
+    const entry: { -readonly [Key in keyof StreamEntry]: StreamEntry[Key] } = {
+      account,
+      stream,
+      record: { pack: name(pack), offset, length },
+      packs: packIndexes.map(name),
+      messages,
+      lastSequence,
+      takenAt,
+      vanishedAt,
+      beforeLosses: stored.length > fixedElements ? (stored.slice(fixedElements) as string[]) : undefined,
+    };
     const progress = compared?.[index];
-    if (!progress) return {};
-    const [at, since, next] = progress;
-    return { compared: { at, since, next } };
+    if (progress) entry.compared = { at: progress[0], since: progress[1], next: progress[2] };
+    const ofAccount = accountsByName.get(account);
+    if (ofAccount?.logins) entry.logins = ofAccount.logins;
+    if (ofAccount?.unreachable && vanishedAt !== null) entry.unreachable = ofAccount.unreachable;
+    if (saved.has(index)) entry.isSafety = true;
+    if (lossRecords) Object.assign(entry, lossRecords[`${account}/${stream}`]);
+    if (restarted?.includes(index)) entry.isRestart = true;
+    return entry;
   };
-  const accountOf = (account: string, vanishedAt: string | null): Pick<StreamEntry, "logins" | "unreachable"> => {
-    const { logins, unreachable } = accounts?.[account] ?? {};
-    return { ...(logins && { logins }), ...(unreachable && vanishedAt !== null && { unreachable }) };
-  };
-  return {
-    id,
-    ...(shard && { shard }),
-    ...rest,
-    streams: streams.map(
-      (
-        [account, stream, [pack, offset, length], packIndexes, messages, lastSequence, takenAt, vanishedAt, ...before],
-        index,
-      ) => ({
-        account,
-        stream,
-        record: { pack: name(pack), offset, length },
-        packs: packIndexes.map(name),
-        messages,
-        lastSequence,
-        takenAt,
-        vanishedAt,
-        beforeLosses: before.length > 0 ? before : undefined,
-        ...comparedOf(index),
-        ...accountOf(account, vanishedAt),
-        ...(saved.has(index) && { isSafety: true as const }),
-        ...lossRecords?.[`${account}/${stream}`],
-        ...(restarted?.includes(index) && { isRestart: true as const }),
-      }),
-    ),
-  };
+  return { id, ...(shard && { shard }), ...rest, streams: streams.map(decodeEntry) };
 }
 
 /**
@@ -315,12 +308,17 @@ export function snapshotId(time: Date, suffix = randomPart()): string {
   return `${time.toISOString().replace(/[-:]/g, "")}-${suffix}`;
 }
 
-/** All packs that a snapshot needs. */
-export const packsOf = ({
-  streams,
-}: {
-  readonly streams: readonly Pick<StreamEntry, "record" | "packs">[];
-}): ReadonlySet<string> => new Set(streams.flatMap(({ record, packs }) => [record.pack, ...packs]));
+/** All packs that a snapshot needs. `into` collects those of several snapshots. */
+export function packsOf(
+  { streams }: { readonly streams: readonly Pick<StreamEntry, "record" | "packs">[] },
+  into = new Set<string>(),
+): ReadonlySet<string> {
+  for (const { record, packs } of streams) {
+    into.add(record.pack);
+    for (const pack of packs) into.add(pack);
+  }
+  return into;
+}
 
 /** Parses the creation time in an object's id. Returns undefined for prune notes and holds. */
 export function timeOf(id: string): Date | undefined {

@@ -244,9 +244,12 @@ export interface PageSlice {
 export const isSlice = (listed: Segment | PageSlice): listed is PageSlice => "page" in listed;
 
 /** A record whose index pages were not read. */
-export interface StoredRecord extends Omit<StreamRecord, "segments" | "pages"> {
+export interface StoredRecord extends RecordHead {
   readonly listed: readonly (Segment | PageSlice)[];
 }
+
+/** A record without its list of segments. */
+export type RecordHead = Omit<StreamRecord, "segments" | "pages">;
 
 /** A pinned record: the last backup of the stream before a loss or a restore. */
 export interface EarlierStream {
@@ -316,10 +319,10 @@ export const withRemovedMessages = (state: StreamRecord, base: StreamRecord): St
 });
 
 /** Whether the same sequence can mean different messages in two records of one name. */
-export const isOtherBranch = (one: StreamRecord, other: StreamRecord): boolean =>
+export const isOtherBranch = (one: RecordHead, other: RecordHead): boolean =>
   replaces(one, other) || replaces(other, one);
 
-const replaces = (later: StreamRecord, earlier: StreamRecord): boolean =>
+const replaces = (later: RecordHead, earlier: RecordHead): boolean =>
   later.before.some(
     ({ isContinued, takenAt }) => !isContinued && takenAt >= (earlier.followed?.since ?? earlier.takenAt),
   );

@@ -1,6 +1,6 @@
 import { newestTime } from "../../time/newest-time.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
-import type { Snapshot } from "./snapshot.ts";
+import type { Snapshot, StreamEntry } from "./snapshot.ts";
 import type { StreamRecord } from "./stream-record.ts";
 import { isInFuture } from "./times.ts";
 
@@ -77,10 +77,16 @@ export class TimeCorrections {
       if (time <= finished) return time;
       const isTolerableSkew = !correction && !isInFuture(time, finishedMs);
       if (isTolerableSkew) return time;
-      const corrected = this.ofTime(time) ?? finished;
-      return Date.parse(corrected) < finishedMs ? corrected : finished;
+      const moved = this.ofTime(time) ?? finished;
+      return Date.parse(moved) < finishedMs ? moved : finished;
     };
-    const streams = stored.streams.map((entry) => ({
+    const mayChange = ({ takenAt, vanishedAt, beforeLosses, auditedUntil, losses, compared }: StreamEntry): boolean =>
+      Boolean(correction || vanishedAt || beforeLosses || losses) ||
+      takenAt > finished ||
+      (auditedUntil ?? "") > finished ||
+      (compared?.at ?? "") > finished ||
+      (compared?.since ?? "") > finished;
+    const corrected = (entry: StreamEntry): StreamEntry => ({
       ...entry,
       takenAt: correct(entry.takenAt),
       vanishedAt: entry.vanishedAt && correct(entry.vanishedAt),
@@ -101,7 +107,8 @@ export class TimeCorrections {
           since: correct(entry.compared.since),
         },
       }),
-    }));
+    });
+    const streams = stored.streams.map((entry) => (mayChange(entry) ? corrected(entry) : entry));
     return { ...stored, started: correct(stored.started), finished, streams };
   }
 

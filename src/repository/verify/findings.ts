@@ -3,7 +3,9 @@ import { countText } from "../../text/text.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import { type AffectedBackups, damagedOffset, isOfPack, type ReadFailure } from "../reports/read-failures.ts";
 import type { Repository } from "../repository.ts";
+import type { SnapshotName } from "../snapshots/catalogue.ts";
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
+import { scanSnapshots } from "../snapshots/scan-snapshots.ts";
 import { isStoreRefusal } from "../store/store.ts";
 
 interface Users {
@@ -89,8 +91,9 @@ export async function sortFindings(
     known.set(key, isNeeded);
     return isNeeded;
   };
-  for (const name of groups.length === 0 ? [] : await catalogue.snapshots()) {
-    const snapshot = await catalogue.readSnapshot(name).catch(() => undefined);
+  const names = groups.length === 0 ? [] : await catalogue.snapshots();
+  const read = (name: SnapshotName) => catalogue.readSnapshot(name).catch(() => undefined);
+  for await (const [name, snapshot] of scanSnapshots(names, read)) {
     groupOf.get(`sites/${snapshot?.siteRecord}`)?.snapshots.add(name.id);
     for (const { account, stream, record, packs } of snapshot?.streams ?? []) {
       for (const pack of [record.pack, ...packs]) {

@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { isRelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Context } from "../../system/context.ts";
-import { inParallel } from "../../system/in-parallel.ts";
+import { inParallel, inTurns } from "../../system/in-parallel.ts";
 import { groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import { type DataSubset, isInSubset } from "../data-subset.ts";
 import { noteOperation } from "../history/operation.ts";
@@ -15,13 +15,17 @@ import { findMissingSnapshots, missingSnapshot, missingSnapshotIds } from "../re
 import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
 import { verifySiteRecords } from "../sites/site-upkeep.ts";
+import { ByStream } from "../snapshots/by-stream.ts";
 import type { SnapshotName } from "../snapshots/catalogue.ts";
 import { isUnreadable, readableSnapshots, splitKey } from "../snapshots/latest-entries.ts";
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
 import { receiptPrefix } from "../snapshots/receipts.ts";
+import { inStoreOrder, RecordUses } from "../snapshots/record-uses.ts";
+import { smallReadConcurrency } from "../snapshots/scan-snapshots.ts";
 import { SegmentReader } from "../snapshots/segment-reader.ts";
 import { isInShard, realShard, type Shard, shardOfId } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
+import { packsOf } from "../snapshots/snapshot.ts";
 import type { Segment } from "../snapshots/stream-record.ts";
 import { correctionPrefix } from "../snapshots/timeline.ts";
 import { readLifecycle } from "../store/lifecycle.ts";
@@ -50,6 +54,8 @@ export interface VerifyOptions extends Context {
   readonly onRead?: ((what: "snapshots" | "packs", done: number, total: number) => void) | undefined;
 }
 
+const smallPackBytes = 128 * 1024;
+
 /**
  * Checks all snapshots, records and reports, that no snapshot is missing, and that every pack exists and is not archived.
  * It also checks the messages in the requested share of packs. Throws CANCELLED.
@@ -74,13 +80,13 @@ export async function verifyRepository(
     ].map(({ name }) => [name, () => repository.readNote(name)] as const),
     ...(await repository.keyRing.others()).map((id) => [`keys/${id}`, () => repository.keyRing.verify(id)] as const),
   ];
-  for (const [object, check] of isFirst ? others : []) {
+  await inParallel(isFirst ? others : [], 8, async ([object, check]) => {
     signal?.throwIfAborted();
     // An object that was listed and is missing now was deleted on purpose.
     await check().catch(
       (error: unknown) => isRelightError(error, "OBJECT_MISSING") || report(toFinding(error, object)),
     );
-  }
+  });
   if (isFirst) await verifySiteRecords(repository, siteRecords, (object, error) => report(toFinding(error, object)));
   // Only stores with versions or tiers have anything to say about the other objects.
   const objects = await listOriginals(repository.store, repository.store.history ? "" : packPrefix);
@@ -106,7 +112,7 @@ export async function verifyRepository(
   let done = 0;
   let messages = 0;
   let read = 0;
-  for (const [pack, inPack] of segments) {
+  const verifyPack = async (pack: string, inPack: ReadonlyMap<number, Segment>): Promise<void> => {
     signal?.throwIfAborted();
     const object = `packs/${pack}`;
     const absence =
@@ -135,7 +141,12 @@ export async function verifyRepository(
         report(offsets.length > 0 ? { ...finding, offsets } : finding);
       }
     }
-  }
+  };
+  // A backup with few new messages leaves a small pack. Many of those are read at once, and large ones one by one.
+  const inTurn = inTurns(smallReadConcurrency);
+  await inParallel([...segments], smallReadConcurrency, ([pack, inPack]) =>
+    inTurn(() => verifyPack(pack, inPack), chosen.has(pack) ? Math.ceil(bytesOf(inPack) / smallPackBytes) || 1 : 1),
+  );
   await inParallel(await logChecks(repository, share, shard, suspects), 8, async ({ object, check }) => {
     signal?.throwIfAborted();
     try {
@@ -155,7 +166,10 @@ export async function verifyRepository(
     packs: realShard(shard) ? needed.length : there.size,
     read,
     messages,
-    ...(await sortFindings(repository, [...found.values()])),
+    ...(await sortFindings(
+      repository,
+      [...found.values()].sort((a, b) => a.object.localeCompare(b.object)),
+    )),
   };
 }
 
@@ -218,17 +232,23 @@ async function readCatalogue(
     },
   });
   const names = (await repository.snapshots()).filter((name) => overlaps(name.shard, shard));
+  const packs = new Set<string>();
+  const backups = new ByStream(() => new RecordUses());
   let done = 0;
   const onUnreadable = ({ name }: SnapshotName, error: unknown): void => report(toFinding(error, name));
   for await (const { streams, siteRecord } of readableSnapshots(repository, names, onUnreadable, isUnreadable)) {
     if (siteRecord !== undefined) siteRecords.add(siteRecord);
     signal?.throwIfAborted();
     onRead?.("snapshots", done++, names.length);
-    for (const { record, packs } of streams.filter((entry) => isInShard(entry, shard))) {
-      for (const pack of [record.pack, ...packs]) inPack(pack);
-      await pieces.addBackup(record);
-    }
+    const entries = streams.filter((entry) => isInShard(entry, shard));
+    packsOf({ streams: entries }, packs);
+    for (const entry of entries) backups.get(entry).add(entry, done);
   }
+  for (const pack of packs) inPack(pack);
+  await inParallel(inStoreOrder(backups.all.values()), smallReadConcurrency, async ({ record }) => {
+    signal?.throwIfAborted();
+    await pieces.addBackup(record);
+  });
   return { snapshots: names.length, segments, siteRecords };
 }
 

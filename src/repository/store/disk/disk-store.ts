@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { createReadStream } from "node:fs";
 import { open, readdir, readFile, rm, stat, unlink } from "node:fs/promises";
 import { constants } from "node:os";
 import { dirname, join } from "node:path";
@@ -100,12 +101,14 @@ export class DiskStore implements Store {
 
   async #read(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array> {
     try {
-      await using file = await open(join(this.address, name));
+      const path = join(this.address, name);
       if (pace) {
         const part = range && { start: range.offset, end: range.offset + range.length - 1 };
-        return await gatherPaced(file.createReadStream({ ...part, autoClose: false }), pace);
+        return await gatherPaced(createReadStream(path, part), pace);
       }
-      if (range === undefined) return await file.readFile();
+      // With a path, this is one job for the thread pool. Through a handle it is four.
+      if (range === undefined) return await readFile(path);
+      await using file = await open(path);
       const { buffer, bytesRead } = await file.read(Buffer.alloc(range.length), 0, range.length, range.offset);
       return buffer.subarray(0, bytesRead);
     } catch (error) {
