@@ -65,8 +65,10 @@ async function measureStore(bench: Bench, objects: number): Promise<void> {
     }
     bench.print(`${what}, read`, bytes / 1000, "KB", goal / 1000);
     bench.print("  wall time", middle(ours, "seconds"), "s");
+    bench.print("  processor time", middle(ours, "cpu"), "s");
     if (!peer) return;
     bench.print(`  restic ${peer[0]}`, middle(theirs, "seconds"), "s");
+    bench.print("    processor time", middle(theirs, "cpu"), "s");
     const ratio = middle(ours, "seconds") / middle(theirs, "seconds");
     bench.ratios.push({ what: `${what}, ${objects} objects`, beside: `restic ${peer[0]}`, ratio });
   };
