@@ -2,9 +2,11 @@ import type { Command } from "commander";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { asRelightError, ExitCode, hintOf, isRelightError, RelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
+import { persistDataKeys } from "../repository/packs/data-key-cache.ts";
 import { unfinished } from "../restore/journal/pending/pending-restore.ts";
 import type { PendingRestores, PendingRestoresOptions } from "../restore/journal/pending/pending-restores.ts";
 import { failureJson } from "../results/summary-json.ts";
+import { cacheDirectory } from "../system/cache-directory.ts";
 import { systemClock } from "../system/clock.ts";
 import type { ResourceStack } from "../system/resource-stack.ts";
 import { didYouMean } from "../text/nearest-name.ts";
@@ -26,6 +28,8 @@ export interface CommandSettings {
   readonly validate?: () => void;
   /** The command only prints, so it ends when nobody reads its output. Other commands finish their work. */
   readonly endsWithReader?: boolean;
+  /** It reads every snapshot, and may cache their data keys. Never set it on a command that verifies the repository. */
+  readonly cachesDataKeys?: boolean;
   /** What SIGHUP does in a command that has no terminal to lose; default: it ends the command like Ctrl-C. */
   readonly onHangUp?: () => void;
   /** The command says itself how its times were understood. */
@@ -80,6 +84,7 @@ export async function runCommand(
   });
   for (const [signal, action] of actions) process.on(signal, action);
   try {
+    using _dataKeys = settings.cachesDataKeys ? persistDataKeys(cacheDirectory(process.env)) : undefined;
     settings.validate?.();
     if (!settings.printsMoments) printMoments();
     lastCommand.exitCode = await auditCommand(name, () => work({ signal: controller.signal }));

@@ -61,6 +61,7 @@ export function registerForget(parent: Command): void {
     );
   command.action((snapshots: readonly string[], flags: Flags) =>
     performCommand<ForgetOutcome, ForgetEvent>(command, {
+      cachesDataKeys: true,
       call: async (context) => {
         const { checkForgetFlags, forgetInSites } = await import("../forget-sites.ts");
         checkForgetFlags(snapshots, flags);

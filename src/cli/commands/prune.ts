@@ -43,6 +43,7 @@ export function registerPrune(parent: Command): void {
     .addHelpText("after", examples("prune -r /backups/nats", "prune -r /backups/nats --dry-run"));
   command.action((flags: PruneFlags) =>
     performCommand<PruneResult, PartialPrune>(command, {
+      cachesDataKeys: true,
       call: async (context) => await runPrune(context, (await openSites(flags)).sites, flags),
       exitCode: ({ lockFailure }) => lockFailure?.exitCode ?? ExitCode.ok,
       renderer: {

@@ -75,6 +75,7 @@ export function registerCopy(parent: Command): void {
     );
   command.action((snapshots: readonly string[], flags: Flags) =>
     performCommand<readonly Outcome[], CopyEvent>(command, {
+      cachesDataKeys: true,
       call: async (context) => {
         const destinations = destinationsOf(flags);
         const { otherSitesText } = await import("../../maintenance/copy/not-copied.ts");

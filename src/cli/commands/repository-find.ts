@@ -55,6 +55,7 @@ export function registerRepositoryFind(parent: Command): void {
       return printStreams(command, { snapshot: flags.snapshot ?? "latest", streams }, flags, { line: messageDetails });
     }
     return performCommand(command, {
+      cachesDataKeys: true,
       endsWithReader: true,
       validate: () => refuseEmptyRange(selectionFromFlags(flags) ?? {}),
       call: (context) => search(context, streams, flags),

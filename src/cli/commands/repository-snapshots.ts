@@ -54,6 +54,7 @@ export function registerSnapshots(parent: Command): void {
   );
   passSiteOptions(command).action((streams: readonly string[], flags: SnapshotsFlags) =>
     performCommand(command, {
+      cachesDataKeys: true,
       endsWithReader: true,
       validate: () => checkPeriod(flags),
       call: async () => {

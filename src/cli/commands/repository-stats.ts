@@ -30,6 +30,7 @@ export function registerRepositoryStats(parent: Command): void {
   command.addHelpText("after", examples("stats -r /backups/nats"));
   command.action((flags: Flags) =>
     performCommand(command, {
+      cachesDataKeys: true,
       endsWithReader: true,
       call: async ({ signal }) => {
         const { repositoryStats } = await import("../../maintenance/inspect/repository-stats.ts");

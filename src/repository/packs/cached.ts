@@ -3,7 +3,6 @@ export function cached<Value>(map: Map<string, Value>, key: string, maxSize: num
   const value = map.get(key) ?? create();
   map.delete(key);
   map.set(key, value);
-  const [oldest] = map.keys();
-  if (map.size > maxSize && oldest !== undefined) map.delete(oldest);
+  if (map.size > maxSize) map.delete(map.keys().next().value as string);
   return value;
 }

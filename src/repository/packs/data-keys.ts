@@ -2,6 +2,7 @@
 //
 // This uses Node's primitives instead of the age library, which takes six times as long through WebCrypto. A command that
 // reads every snapshot unwraps thousands of keys. The tests check both directions against the library.
+
 import {
   createHmac,
   createPrivateKey,
@@ -16,6 +17,7 @@ import {
 import { RelightError } from "../../errors.ts";
 import { ageOpen, ageSeal } from "./age-cipher.ts";
 import { cached } from "./cached.ts";
+import { DataKeyCache } from "./data-key-cache.ts";
 import type { KeyPair } from "./keys.ts";
 
 const version = "age-encryption.org/v1";
@@ -43,32 +45,21 @@ interface Identity {
   readonly recipientBytes: Uint8Array;
 }
 
-/** What this process has learnt with one set of secret keys. */
-interface Unwrapper {
-  readonly identities: Promise<readonly Identity[]>;
-  /** By their wrapped form. Retention reads each snapshot several times. */
-  readonly dataKeys: Map<string, Uint8Array>;
-}
-
-/** By their secret keys, so that nobody gets a data key that they could not unwrap. */
-const unwrappers = new Map<string, Unwrapper>();
-const maxUnwrappers = 8;
-/** More than the snapshots that the default retention keeps. */
-const maxDataKeys = 5_000;
+/** Importing a secret key costs as much as using it. */
+const imported = new Map<string, Promise<readonly Identity[]>>();
+const maxImported = 8;
 
 /** Throws WRONG_KEY if none of the keys can decrypt the data key. */
 export async function unwrapDataKey(wrapped: Uint8Array, keys: readonly KeyPair[]): Promise<Uint8Array> {
   const secretKeys = keys.flatMap(({ identity }) => identity ?? []);
-  const unwrapper = cached(unwrappers, secretKeys.join(), maxUnwrappers, () => ({
-    identities: Promise.all(secretKeys.map(importIdentity)),
-    dataKeys: new Map(),
-  }));
-  const identities = await unwrapper.identities;
+  const identities = await cached(imported, secretKeys.join(), maxImported, () =>
+    Promise.all(secretKeys.map(importIdentity)),
+  );
   const file = Buffer.from(wrapped.buffer, wrapped.byteOffset, wrapped.length);
   const text = file.toString("latin1");
   try {
     // A copy, because a pooled buffer would keep its whole pool alive.
-    return cached(unwrapper.dataKeys, text, maxDataKeys, () => new Uint8Array(decrypt(file, text, identities)));
+    return DataKeyCache.of(secretKeys).get(text, () => new Uint8Array(decrypt(file, text, identities)));
   } catch (error) {
     throw new RelightError("WRONG_KEY", "none of the available keys can decrypt this repository object", {
       cause: error,
