@@ -11,6 +11,7 @@ import { hashSubject, ObjectSubjects } from "../repository/snapshots/object-outl
 import { chunkRunsOf } from "../repository/snapshots/segment-outline.ts";
 import { countIn } from "../repository/snapshots/segment-sieve.ts";
 import type { Segment } from "../repository/snapshots/stream-record.ts";
+import { sum } from "../system/sum.ts";
 import type { ReadStreamOptions, StreamReader } from "./stream-reader.ts";
 
 /** A backward search reads this much at first, or one segment, and doubles it with each step. */
@@ -119,5 +120,3 @@ function rangesOf(ranges: readonly Pick<Segment, "first" | "last">[]): SequenceR
     if (last > sequences.last) sequences.appendRun(Math.max(first, sequences.last + 1), last);
   return sequences;
 }
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { copySnapshots } from "../../src/maintenance/copy/copy-snapshots.ts";
+import { repositoryStats } from "../../src/maintenance/inspect/repository-stats.ts";
 import type { Repository } from "../../src/repository/repository.ts";
 import { readPackNeeds } from "../../src/repository/retention/pack-needs.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
@@ -49,6 +50,8 @@ describe("one small object in a large store", () => {
     const first = sizeAt(noteSequence);
     const second = segments.at(-1)?.length ?? 0;
     assert.ok(first + second < 5_000_000);
+    const { deleted } = await repositoryStats(story.repository);
+    assert.equal(deleted.unlistedBytes, 0, "metadata pieces are not taken for deleted messages");
 
     const check = async (maxBytes: number, expected: RegExp, ...words: string[]): Promise<void> => {
       const server = words[0] === "undo" ? ["--server", story.server.server.url] : [];
@@ -66,7 +69,7 @@ describe("one small object in a large store", () => {
       );
       assert.ok(bytes > 0 && bytes < maxBytes + overheadBytes, `${words.join(" ")} read ${bytes} bytes`);
     };
-    await check(0, /photo-1 .* deleted.*video .* all chunks present/s, "ls", "latest", stream);
+    await check(0, /photo-1 .* deleted.*video .* digest not checked/s, "ls", "latest", stream);
     await check(0, /shortcut/, "diff", (await story.repository.snapshots())[0]?.id ?? "", "latest", stream);
     await check(0, /M\.bm90ZQ/, "find", stream, "--subject", "$O.files.M.>");
     await check(second, /^second$/, "cat", "latest", stream, "note");

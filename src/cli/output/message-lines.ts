@@ -88,7 +88,8 @@ function objectState({
 }: Pick<BucketObject, "problem" | "deleted" | "unverified">): string {
   if (problem !== undefined) return problem;
   if (deleted) return "deleted";
-  return unverified ? "✓ all chunks present" : "✓ digest verified";
+  // No tick: with the outlines of earlier releases, an orphaned chunk can make up for a lost one in the count.
+  return unverified ? "digest not checked" : "✓ digest verified";
 }
 
 /** Splits rows into pages. There is always one, which may be empty. */

@@ -14,6 +14,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { heldSnapshots } from "../../repository/retention/holds.ts";
 import type { PackObject } from "../../repository/snapshots/catalogue.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import { metadataPieceOf } from "../../repository/snapshots/metadata-piece.ts";
 import { smallReadConcurrency } from "../../repository/snapshots/scan-snapshots.ts";
 import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { RecordHead, StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -113,11 +114,8 @@ export class DeletedCounter {
     this.#messagesOf(keyOf(record)).addRecord(record);
     const indexPages = (record.pages ?? []).flatMap(({ copies }) => copies);
     for (const { pack } of [location, ...indexPages]) this.#metadataPacks.add(pack);
-    for (const { pack, offset, length } of record.segments) {
-      const lengths = this.#segmentLengths.get(pack) ?? new Map<number, number>();
-      lengths.set(offset, length);
-      this.#segmentLengths.set(pack, lengths);
-    }
+    for (const { pack, offset, length } of record.segments.flatMap((one) => [one, metadataPieceOf(one) ?? one]))
+      this.#segmentLengths.getOrInsertComputed(pack, () => new Map()).set(offset, length);
   }
 
   /** Returns the totals, and the number of deleted messages of each stream. */

@@ -1,5 +1,6 @@
 import type { Change } from "../../repository/log/change.ts";
 import { type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
+import { metadataPieceOf } from "../../repository/snapshots/metadata-piece.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { dayMs } from "../../time/duration.ts";
 
@@ -20,7 +21,7 @@ export interface StreamSize {
 
 interface Piece {
   readonly length: number;
-  /** Undefined for records and index pages. */
+  /** Undefined for records, index pages and metadata pieces. */
   readonly messageBytes: number | undefined;
   /** The time of the oldest record that needs it. */
   firstUsedMs: number;
@@ -68,7 +69,11 @@ export class StreamSizeCounter {
     };
     add(place);
     for (const copy of (record.pages ?? []).flatMap(({ copies }) => copies)) add(copy);
-    for (const segment of record.segments) add(segment, segment.bytes);
+    for (const segment of record.segments) {
+      add(segment, segment.bytes);
+      const metadata = metadataPieceOf(segment);
+      if (metadata) add(metadata);
+    }
   }
 
   addChange({ segments }: Pick<Change, "segments">): void {

@@ -4,7 +4,6 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
-import type { Repository } from "../repository.ts";
 import { BuildArea } from "./build-area.ts";
 import type { PieceWriter } from "./catalogue.ts";
 import type { CutSegment } from "./segment-cutter.ts";
@@ -61,9 +60,15 @@ export type SegmentEntries<Listed = Segment> = readonly [
   isMetadataPiece?: boolean,
 ];
 
+/** The part of a repository that reads pieces. */
+interface PieceSource {
+  readPieces<Place extends PiecePlace>(places: readonly Place[]): AsyncIterable<readonly [Place, Uint8Array]>;
+  readRedundantPiece(place: PiecePlace): Promise<Uint8Array | undefined>;
+}
+
 /** Like `Repository.readPieces`, for a caller that needs no chunks. */
 export async function* readWithoutChunks<Listed extends Segment>(
-  repository: Repository,
+  repository: PieceSource,
   segments: readonly Listed[],
   readWhole = (some: readonly Listed[]): AsyncIterable<SegmentEntries<Listed>> => repository.readPieces(some),
 ): AsyncGenerator<SegmentEntries<Listed>> {
