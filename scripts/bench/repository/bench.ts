@@ -116,6 +116,11 @@ export class Bench {
     mkdirSync(this.#temporary);
   }
 
+  /** Relight's cache directory. */
+  get cache(): string {
+    return join(this.scratch, "code");
+  }
+
   /** Runs `relight`, and prints nothing. Throws if it fails. */
   relight(args: readonly string[], options: RunOptions = {}): Promise<Run> {
     return this.#measure([process.execPath, options.program ?? this.#options.program, ...args], options);
@@ -178,7 +183,7 @@ export class Bench {
       XDG_CONFIG_HOME: this.scratch,
       XDG_STATE_HOME: this.scratch,
       // Two builds that shared a cache would replace each other's compiled code at every run.
-      RELIGHT_CACHE: join(this.scratch, program ? "code-of-release" : "code"),
+      RELIGHT_CACHE: program ? join(this.scratch, "code-of-release") : this.cache,
       TMPDIR: this.#temporary,
     };
     const passwords = { RELIGHT_PASSWORD: password, RESTIC_PASSWORD: password, RESTIC_FROM_PASSWORD: password };

@@ -92,9 +92,18 @@ async function upload(s3: S3Server, directory: string): Promise<string> {
 }
 
 async function compare(bench: Bench, { ours, theirs, time, goal, copyGoal, hasCache }: Comparison): Promise<void> {
+  const relight = async (...args: string[]): Promise<Run> => {
+    if (!hasCache) await rm(join(bench.cache, "data-keys"), { recursive: true, force: true });
+    return await bench.relight([...args, ...ours]);
+  };
   const restic = (...args: string[]): Promise<Run> => bench.restic(args, { hasCache });
-  const inTurns = async (what: string, maxRatio: number, round: () => Promise<readonly [Run, Run]>): Promise<void> => {
-    const rounds = await Array.fromAsync({ length: bench.rounds }, round);
+  const inTurns = async (
+    what: string,
+    maxRatio: number,
+    round: () => Promise<readonly [Run, Run]>,
+    length = bench.rounds,
+  ): Promise<void> => {
+    const rounds = await Array.fromAsync({ length }, round);
     const [own, peer] = [rounds.map(([run]) => run), rounds.map(([, run]) => run)];
     bench.compare(what, own, []);
     bench.print(`  restic's ${time === "cpu" ? "processor" : "wall"} time`, middle(peer, time), "s");
@@ -102,7 +111,7 @@ async function compare(bench: Bench, { ours, theirs, time, goal, copyGoal, hasCa
   };
   for (const [ownWords, peerWords] of jobs) {
     await inTurns(ownWords.split(" ")[0] as string, goal, async () => [
-      await bench.relight([...ownWords.split(" "), ...ours]),
+      await relight(...ownWords.split(" ")),
       await restic(...peerWords.split(" "), "--repo", theirs),
     ]);
   }
@@ -112,9 +121,14 @@ async function compare(bench: Bench, { ours, theirs, time, goal, copyGoal, hasCa
     for (const directory of [ownCopy, peerCopy]) await rm(directory, { recursive: true, force: true });
     await bench.relight(["init", "--repository", ownCopy]);
     await restic("init", "--repo", peerCopy);
-    return [
-      await bench.relight(["copy", "--to", ownCopy, ...ours]),
-      await restic("copy", "--from-repo", theirs, "--repo", peerCopy),
-    ];
+    return [await relight("copy", "--to", ownCopy), await restic("copy", "--from-repo", theirs, "--repo", peerCopy)];
   });
+  // It leaves nothing for another round.
+  const forget = ["forget", "--keep-last", "10"];
+  await inTurns(
+    "forget of all but 10",
+    goal,
+    async () => [await relight(...forget), await restic(...forget, "--group-by", "", "--repo", theirs)],
+    1,
+  );
 }

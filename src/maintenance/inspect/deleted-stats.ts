@@ -15,9 +15,9 @@ import { heldSnapshots } from "../../repository/retention/holds.ts";
 import type { PackObject } from "../../repository/snapshots/catalogue.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { metadataPieceOf } from "../../repository/snapshots/metadata-piece.ts";
-import { smallReadConcurrency } from "../../repository/snapshots/scan-snapshots.ts";
 import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { RecordHead, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { smallRequestConcurrency } from "../../repository/store/store.ts";
 import { inParallel, readAhead } from "../../system/in-parallel.ts";
 import { sum } from "../../system/sum.ts";
 import { type DeletedCount, DeletedMessages } from "./deleted-messages.ts";
@@ -76,7 +76,7 @@ export class DeletedCounter {
   async #readLatestStates(latest: ReadonlyMap<string, StreamEntry>, { signal }: CounterOptions): Promise<void> {
     const repository = this.#repository;
     const followed = await withFollowed(repository, latest);
-    await inParallel([...latest], smallReadConcurrency, async ([key, backup]) => {
+    await inParallel([...latest], smallRequestConcurrency, async ([key, backup]) => {
       signal?.throwIfAborted();
       if (wasMissing(backup)) {
         this.#keptStreams.push(key);
@@ -95,7 +95,7 @@ export class DeletedCounter {
   async #readLog({ signal, onChange }: CounterOptions): Promise<void> {
     const { objects } = await listLog(this.#repository.store);
     const readChanges = (object: LogName) => readLog(this.#repository, object).catch(unlessUnreadable);
-    for await (const changes of readAhead(objects, smallReadConcurrency, readChanges)) {
+    for await (const changes of readAhead(objects, smallRequestConcurrency, readChanges)) {
       signal?.throwIfAborted();
       for (const change of changes ?? []) {
         this.#messagesOf(keyOf(change)).addChange(change);
@@ -142,7 +142,7 @@ export class DeletedCounter {
   async #measureUnlistedBytes(packs: readonly PackObject[]): Promise<ReadonlyMap<PackObject, number>> {
     const headerBytes = await this.#repository.packHeadBytes();
     const unlistedBytes = new Map<PackObject, number>();
-    await inParallel(packs, smallReadConcurrency, async (pack) => {
+    await inParallel(packs, smallRequestConcurrency, async (pack) => {
       const storedBytes = await this.#readStoredBytes(pack);
       const listedBytes = sum([...(this.#segmentLengths.get(pack.id)?.values() ?? [])]);
       const bytes = storedBytes - headerBytes - listedBytes;

@@ -7,9 +7,9 @@ import { IndexPages, SeenSlices } from "../../repository/snapshots/index-pages.t
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { NeededRecords } from "../../repository/snapshots/needed-records.ts";
 import { inStoreOrder, RecordUses } from "../../repository/snapshots/record-uses.ts";
-import { smallReadConcurrency } from "../../repository/snapshots/scan-snapshots.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import { decodeRecord } from "../../repository/snapshots/stream-record.ts";
+import { smallRequestConcurrency } from "../../repository/store/store.ts";
 import { currentDate } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { dayMs } from "../../time/duration.ts";
@@ -98,7 +98,11 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     return record;
   });
   const backups = inStoreOrder(streams.all.values().map(({ records }) => records));
-  await inParallel(backups, smallReadConcurrency, async ({ record }) => void (await neededRecords.addBackup(record)));
+  await inParallel(
+    backups,
+    smallRequestConcurrency,
+    async ({ record }) => void (await neededRecords.addBackup(record)),
+  );
   const [deleted, deletedOf] = await counter.finish({ needed, spare });
   const counted = Array.from(streams.all, ([stream, { size }]): StreamStats => {
     const messages = latest.get(stream)?.messages ?? 0;

@@ -3,9 +3,9 @@ import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { IndexPages } from "../../repository/snapshots/index-pages.ts";
 import type { RecordUse } from "../../repository/snapshots/record-uses.ts";
-import { smallReadConcurrency } from "../../repository/snapshots/scan-snapshots.ts";
 import { countIn } from "../../repository/snapshots/segment-sieve.ts";
 import { decodeRecord, isSlice, type Segment } from "../../repository/snapshots/stream-record.ts";
+import { smallRequestConcurrency } from "../../repository/store/store.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 
 /** A set of snapshots: their number, and the positions of the first and the last. */
@@ -50,7 +50,7 @@ export class SegmentOwners {
     const owners = new SegmentOwners();
     const pages = new IndexPages((place) => repository.readPiece(place));
     const slicesByPage = new Map<readonly Segment[], SliceOwner[]>();
-    await inParallel(uses, smallReadConcurrency, async (span) => {
+    await inParallel(uses, smallRequestConcurrency, async (span) => {
       signal?.throwIfAborted();
       const { listed, live } = decodeRecord(await repository.readPiece(span.record));
       for (const item of listed) {

@@ -30,7 +30,7 @@ export const hasStreamRules = (policy: ConfiguredPolicy | null | undefined): boo
 /** Stream rules are recorded only after the marker, so other sites need not read the record. */
 export async function mayHaveStreamRules(repository: Repository): Promise<boolean> {
   // The listing refreshes the timeline.
-  await repository.snapshots();
+  await repository.snapshots({ newest: true });
   return repository.timeline?.expiry.isPerStream === true;
 }
 

@@ -2,6 +2,7 @@
 //
 // Dependents are deleted first, so that a crash at any step leaves a consistent repository: the log builds on snapshots,
 // and snapshots on packs. Packs are left to `prune`. See docs/design/retention.md.
+
 import { recordBeforeRemoval } from "../daily/update-daily-records.ts";
 import { recordOperation } from "../history/operation.ts";
 import type { LogExpiry } from "../log/expire-log.ts";
@@ -13,6 +14,7 @@ import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
 import { deleteSnapshots } from "../snapshots/receipts.ts";
 import { deleteSpare, tryDelete } from "../store/deletions.ts";
 import { RefusedWrites } from "../store/refused-writes.ts";
+import { smallRequestConcurrency } from "../store/store.ts";
 import { affectedSnapshots, describeForget } from "./describe-forget.ts";
 import { expireBackups } from "./expire-backups.ts";
 import { type ForgetDecision, planRetention, type RetentionPlan } from "./plan-retention.ts";
@@ -160,7 +162,10 @@ async function deleteUnwanted(
   const ids = unwanted.map(({ id }) => id).filter((id) => !stillNeeded.has(id));
   // Otherwise they would raise an alarm once the evidence of the earlier release is deleted.
   await deleteSpare(catalogue.deleting, (await findMissingSnapshots(catalogue)).spent);
-  const deleted = await deleteSnapshots(catalogue, ids, { deleting: catalogue.deleting });
+  const deleted = await deleteSnapshots(catalogue, ids, {
+    deleting: catalogue.deleting,
+    concurrency: smallRequestConcurrency,
+  });
   const locked = new Set(unwanted.filter(({ id }) => !deleted.has(id)).map(({ name }) => name));
   return { deleted, locked };
 }

@@ -10,8 +10,9 @@ import { unlessOutOfReach } from "../snapshots/latest-entries.ts";
 import { metadataPieceOf } from "../snapshots/metadata-piece.ts";
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
 import { inStoreOrder, RecordUses } from "../snapshots/record-uses.ts";
-import { scanSnapshots, smallReadConcurrency } from "../snapshots/scan-snapshots.ts";
+import { scanSnapshots } from "../snapshots/scan-snapshots.ts";
 import { packsOf } from "../snapshots/snapshot.ts";
+import { smallRequestConcurrency } from "../store/store.ts";
 
 /** A pack, and the bytes of it that the backups need, including its header. */
 export interface PackNeed {
@@ -50,7 +51,7 @@ export function readPackNeeds(repository: Repository, now: Date): Promise<readon
       repository.readWholeSnapshot(name),
     ))
       for (const entry of expired.removeFrom(snapshot).streams) backups.get(entry).add(entry, +time);
-    await inParallel(inStoreOrder(backups.all.values()), smallReadConcurrency, async (backup) => {
+    await inParallel(inStoreOrder(backups.all.values()), smallRequestConcurrency, async (backup) => {
       if (!(await pieces.addBackup(backup.record))) packsOf({ streams: [backup] }, untouchable);
     });
     const header = packBytesOf({ offset: 0, length: await repository.packHeadBytes() });

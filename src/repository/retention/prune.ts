@@ -14,6 +14,7 @@ import type { Catalogue, PackObject } from "../snapshots/catalogue.ts";
 import { isInFuture } from "../snapshots/times.ts";
 import { tryDelete } from "../store/deletions.ts";
 import { RefusedWrites } from "../store/refused-writes.ts";
+import { smallRequestConcurrency } from "../store/store.ts";
 import { heldSnapshots } from "./holds.ts";
 import { findLasting } from "./lasting-objects.ts";
 import { deleteLeftovers } from "./leftovers.ts";
@@ -55,9 +56,6 @@ export interface PruneResult {
   /** Why the store refused a write. The prune did everything else, but the caller must report a failure. */
   readonly writeFailure?: RelightError | undefined;
 }
-
-/** How many requests go to the store in parallel. */
-const concurrency = 8;
 
 const defaultGraceMs = 24 * 3_600_000;
 
@@ -117,7 +115,7 @@ async function prune(
   let done = 0;
   const deleted: PackObject[] = [];
   const locked: PackObject[] = [];
-  await inParallel(due, concurrency, async (pack) => {
+  await inParallel(due, smallRequestConcurrency, async (pack) => {
     const areGone = await Array.fromAsync(namesOf(pack), (name) => tryDelete(repository.deleting, name));
     (areGone.includes(false) ? locked : deleted).push(pack);
     onProgress?.("packs", ++done, due.length);

@@ -1,9 +1,8 @@
 import { readAhead } from "../../system/in-parallel.ts";
+import { smallRequestConcurrency } from "../store/store.ts";
 import type { SnapshotName } from "./catalogue.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-/** Small reads in flight. A bucket's latency, not its bandwidth, limits thousands of them. The S3 client has 50 sockets. */
-export const smallReadConcurrency = 48;
 const minConcurrency = 4;
 /** Bounds the memory of the snapshots that were read ahead. */
 const maxEntriesAhead = 4_000;
@@ -19,7 +18,7 @@ export async function* scanSnapshots<Result extends Snapshot | undefined>(
   let delivered = 0;
   let maxEntries = 1;
   const concurrency = (): number =>
-    Math.max(minConcurrency, Math.min(smallReadConcurrency, 2 * delivered, maxEntriesAhead / maxEntries));
+    Math.max(minConcurrency, Math.min(smallRequestConcurrency, 2 * delivered, maxEntriesAhead / maxEntries));
   for await (const snapshot of readAhead(names, concurrency, read)) {
     maxEntries = Math.max(maxEntries, snapshot?.streams.length ?? 0);
     yield [names[delivered++] as SnapshotName, snapshot];

@@ -133,6 +133,9 @@ export interface Store {
   readonly archive?: StoreArchive | undefined;
 }
 
+/** Small requests in flight. A bucket's latency, not its bandwidth, limits thousands of them. The S3 client has 50 sockets. */
+export const smallRequestConcurrency = 48;
+
 export const putBrief = (store: Pick<Store, "put" | "putBrief">, name: string, bytes: Uint8Array): Promise<void> =>
   store.putBrief?.(name, bytes) ?? store.put(name, bytes);
 

@@ -21,7 +21,6 @@ import { isUnreadable, readableSnapshots, splitKey } from "../snapshots/latest-e
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
 import { receiptPrefix } from "../snapshots/receipts.ts";
 import { inStoreOrder, RecordUses } from "../snapshots/record-uses.ts";
-import { smallReadConcurrency } from "../snapshots/scan-snapshots.ts";
 import { SegmentReader } from "../snapshots/segment-reader.ts";
 import { isInShard, realShard, type Shard, shardOfId } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
@@ -31,7 +30,7 @@ import { correctionPrefix } from "../snapshots/timeline.ts";
 import { readLifecycle } from "../store/lifecycle.ts";
 import { listOwn } from "../store/object-names.ts";
 import { isOfAllSites, siteFolder, siteListPrefix } from "../store/site-folder.ts";
-import { objectArchived } from "../store/store.ts";
+import { objectArchived, smallRequestConcurrency } from "../store/store.ts";
 import type { OriginalObject } from "../store/versions.ts";
 import { acceptDamage } from "./accept-damage.ts";
 import { archiveStates, listOriginals } from "./archived-objects.ts";
@@ -143,8 +142,8 @@ export async function verifyRepository(
     }
   };
   // A backup with few new messages leaves a small pack. Many of those are read at once, and large ones one by one.
-  const inTurn = inTurns(smallReadConcurrency);
-  await inParallel([...segments], smallReadConcurrency, ([pack, inPack]) =>
+  const inTurn = inTurns(smallRequestConcurrency);
+  await inParallel([...segments], smallRequestConcurrency, ([pack, inPack]) =>
     inTurn(() => verifyPack(pack, inPack), chosen.has(pack) ? Math.ceil(bytesOf(inPack) / smallPackBytes) || 1 : 1),
   );
   await inParallel(await logChecks(repository, share, shard, suspects), 8, async ({ object, check }) => {
@@ -245,7 +244,7 @@ async function readCatalogue(
     for (const entry of entries) backups.get(entry).add(entry, done);
   }
   for (const pack of packs) inPack(pack);
-  await inParallel(inStoreOrder(backups.all.values()), smallReadConcurrency, async ({ record }) => {
+  await inParallel(inStoreOrder(backups.all.values()), smallRequestConcurrency, async ({ record }) => {
     signal?.throwIfAborted();
     await pieces.addBackup(record);
   });
