@@ -186,7 +186,12 @@ export class Bench {
       RELIGHT_CACHE: program ? join(this.scratch, "code-of-release") : this.cache,
       TMPDIR: this.#temporary,
     };
-    const passwords = { RELIGHT_PASSWORD: password, RESTIC_PASSWORD: password, RESTIC_FROM_PASSWORD: password };
+    const passwords = {
+      RELIGHT_PASSWORD: password,
+      RELIGHT_TO_PASSWORD: password,
+      RESTIC_PASSWORD: password,
+      RESTIC_FROM_PASSWORD: password,
+    };
     const env = { ...Object.fromEntries(kept), ...home, ...passwords };
     const before = serverCpu();
     let pid = 0;

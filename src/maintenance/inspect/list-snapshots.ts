@@ -62,21 +62,30 @@ export async function listSnapshots(
   { streams: named = [], since, until, last = Number.POSITIVE_INFINITY }: SnapshotFilter = {},
 ): Promise<SnapshotList> {
   const latest = [...(await latestEntries(repository)).values()];
+  const { withSetAside } = repository;
+  // These are independent, and each takes a bucket one round trip or more.
+  const [listed, setAsideNames, differencesOf, allHolds, restores, elsewhere, late, log] = await Promise.all([
+    withSetAside.snapshots(),
+    repository.setAsideSnapshots(),
+    readDifferences(repository),
+    readHolds(repository),
+    readRestores(repository),
+    restoresElsewhere(repository),
+    lateShards(repository),
+    logExtent(repository.store),
+  ]);
   const names = await withAccountKeys(repository, named, latest);
   const isMeant = (one: Pick<StreamEntry, "account" | "stream">): boolean =>
     names.length === 0 || names.some((name) => matchesStreamName(one, name));
-  const differencesOf = await readDifferences(repository);
   const isMeantKey = (key: string): boolean => {
     const slash = key.lastIndexOf("/");
     return isMeant({ account: key.slice(0, slash), stream: key.slice(slash + 1) });
   };
-  const holds = (await readHolds(repository)).filter(({ streams }) => streams?.some(isMeantKey) ?? true);
+  const holds = allHolds.filter(({ streams }) => streams?.some(isMeantKey) ?? true);
   const holdsById = new Map(holds.map((hold) => [hold.snapshot, hold]));
   const snapshots: ListedSnapshot[] = [];
   const damaged: string[] = [];
-  const setAside = new Set((await repository.setAsideSnapshots()).map(({ id }) => id));
-  const { withSetAside } = repository;
-  const listed = await withSetAside.snapshots();
+  const setAside = new Set(setAsideNames.map(({ id }) => id));
   const stored = listed.filter(({ time }) => time >= (since ?? time) && time <= (until ?? time));
   const isMeantStream = new ByStream(isMeant);
   let older = 0;
@@ -105,10 +114,8 @@ export async function listSnapshots(
     break;
   }
   snapshots.reverse();
-  const restores = await readRestores(repository);
   const losses = unreleasedLosses(latest.filter(isMeant), restores);
-  const late = await lateShards(repository);
-  const all = [...restores, ...(await restoresElsewhere(repository))].sort((a, b) => a.at.localeCompare(b.at));
+  const all = [...restores, ...elsewhere].sort((a, b) => a.at.localeCompare(b.at));
   return {
     snapshots,
     older,
@@ -118,7 +125,7 @@ export async function listSnapshots(
     restores: all.filter(isMeant),
     losses,
     late,
-    log: await logExtent(repository.store),
+    log,
   };
 }
 

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { createReadStream, stat as statWithCallback } from "node:fs";
-import { open, readdir, readFile, rm, stat, unlink } from "node:fs/promises";
+import { type FileHandle, open, readdir, readFile, rm, stat, unlink, writeFile } from "node:fs/promises";
 import { constants } from "node:os";
 import { dirname, join } from "node:path";
 import { getSystemErrorMap, promisify } from "node:util";
@@ -122,25 +122,23 @@ export class DiskStore implements Store {
 
   async put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void> {
     const path = join(this.address, name);
-    const staged = join(dirname(path), `${randomBytes(8).toString("hex")}${partial}`);
     const folder = this.#writtenFolders.getOrInsertComputed(dirname(path), (folderPath) => ({
       prepare: sharedRounds(() => this.#prepareFolder(folderPath, name !== withinSite(name))),
       sync: sharedRounds(() => syncDirectory(folderPath)),
     }));
     try {
       const access = await folder.prepare();
-      await writeDurably(
-        staged,
-        pace ? pacedParts(bytes, pace) : bytes,
-        access && ((file) => giveAccess(file, access)),
-      );
-      if (!(await placeNewFile(staged, path))) throw objectExists(this, name);
+      const prepare = access && ((file: FileHandle) => giveAccess(file, access));
+      // An empty file, such as a receipt, cannot be seen in part. So it needs no staging and no flush of its own.
+      const isEmpty = bytes.length === 0 && !prepare;
+      const isNew = await (isEmpty
+        ? createEmpty(path)
+        : createWhole(path, pace ? pacedParts(bytes, pace) : bytes, prepare));
+      if (!isNew) throw objectExists(this, name);
       await folder.sync();
       if (name === configName) this.#config ??= Buffer.from(bytes);
     } catch (error) {
       throw this.#error(`cannot write to ${dirname(path)}`, error);
-    } finally {
-      await unlink(staged).catch(() => {});
     }
   }
 
@@ -255,6 +253,28 @@ export class DiskStore implements Store {
     }
   }
 }
+
+/** Returns false if the name is taken. Throws the errors of the file system. */
+async function createWhole(
+  path: string,
+  content: Uint8Array | AsyncIterable<Uint8Array>,
+  prepare: ((file: FileHandle) => Promise<void>) | undefined,
+): Promise<boolean> {
+  const staged = join(dirname(path), `${randomBytes(8).toString("hex")}${partial}`);
+  try {
+    await writeDurably(staged, content, prepare);
+    return await placeNewFile(staged, path);
+  } finally {
+    await unlink(staged).catch(() => {});
+  }
+}
+
+/** Like {@link createWhole}. */
+const createEmpty = (path: string): Promise<boolean> =>
+  writeFile(path, "", { flag: "wx", mode: 0o600 }).then(
+    () => true,
+    (error: NodeJS.ErrnoException) => (error.code === "EEXIST" ? false : Promise.reject(error)),
+  );
 
 const folderIn = (name: string): string => name.slice(0, name.lastIndexOf("/") + 1);
 
