@@ -15,6 +15,7 @@ const workers = [
   "backup/account/place-worker.ts",
   "archive/edit/edit-worker.ts",
   "archive/edit/pack-worker.ts",
+  "source/s2-worker.ts",
   "archive/read/match-worker.ts",
   "repository/packs/compress-worker.ts",
 ];

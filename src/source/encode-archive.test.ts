@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { editArchiveBytes } from "../../test/support/edit-archive-bytes.ts";
 import { archiveV2 } from "../../test/support/natsarc-writer.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
-import { packS2 } from "../../test/support/test-archive.ts";
+import { packS2, unpackS2 } from "../../test/support/test-archive.ts";
 import { isRelightError } from "../errors.ts";
 import { DirectorySource } from "./directory-source.ts";
 import { type EncodeOptions, encodeArchive } from "./encode-archive.ts";
@@ -60,6 +61,29 @@ describe("an archive that is encoded while its source is read", () => {
           assert.equal(read, archive.length);
         }
       }));
+  }
+
+  for (const format of ["v1", "v2"] as const) {
+    it(`compresses a large ${format} archive in a worker`, { skip: availableParallelism() === 1 }, (t) =>
+      inTemporaryDirectory(async (directory) => {
+        const messages = Array.from({ length: 500 }, (_, index) => ({
+          sequence: index + 1,
+          payload: Buffer.concat([randomBytes(40_000), Buffer.alloc(30_000)]),
+        }));
+        const source = await sourceOf(directory, packS2(archiveV2({ messages }), { blockSize: 2 ** 20 }));
+        const options = { ...conversion, format, compress: true };
+        const stored = await whole(encodeArchive(source, { ...options, compress: false }));
+        // An archive that fails must not keep the worker from the next one.
+        const beforeEnd = (): Promise<void> => Promise.reject(new Error("no"));
+        await assert.rejects(whole(encodeArchive(source, { ...options, beforeEnd })));
+        const onWorker = t.mock.fn();
+        process.once("worker", onWorker);
+        const compressed = await whole(encodeArchive(source, options));
+        assert.equal(onWorker.mock.callCount(), 1);
+        assert.ok(compressed.length < 0.7 * stored.length, `${compressed.length} of ${stored.length} bytes`);
+        assert.ok(Buffer.from(unpackS2(compressed)).equals(unpackS2(stored)));
+      }),
+    );
   }
 
   it("has every message if gaps end its blocks early", () =>

@@ -9,6 +9,7 @@ import { fromStreamStart } from "../formats/edit/edit-consumers.ts";
 import { describeHead, type EditedStream, stateFromCounts } from "../formats/edit/stream-editor.ts";
 import type { Compress } from "../formats/s2/s2-encoder.ts";
 import type { Context } from "../system/context.ts";
+import { BackgroundCompression } from "./background-compression.ts";
 import type { BackupSource } from "./backup-source.ts";
 import { PieceQueue } from "./piece-queue.ts";
 import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
@@ -42,7 +43,10 @@ export interface EncodeOptions
  */
 export async function* encodeArchive(source: EncodableSource, options: EncodeOptions): AsyncGenerator<Uint8Array> {
   const pieces = new PieceQueue(options.inUse ?? 1);
-  const writing = { compress: options.compress, write: (bytes: Uint8Array) => pieces.write(bytes) };
+  const write = (bytes: Uint8Array): void => pieces.write(bytes);
+  // A caller that chooses for each block stops compressing when that is the bottleneck, and so needs no worker.
+  using background = options.compress === true ? new BackgroundCompression(write) : undefined;
+  const writing = { compress: background?.isInline ?? options.compress, write: background?.write ?? write };
   const editConsumers = (consumers: readonly ArchivedConsumer[]): readonly ArchivedConsumer[] =>
     new ConsumerEditor(options.consumerEdit ?? {}).result(consumers, undefined).kept;
   const isV2 = options.format === "v2";
@@ -80,10 +84,12 @@ export async function* encodeArchive(source: EncodableSource, options: EncodeOpt
     },
   });
   for await (const _part of parts) {
+    await background?.submit();
     yield* pieces.take();
     // The socket sends only while the event loop turns.
     await setImmediate();
   }
+  await background?.flush();
   // The end of the archive is now queued, and is withheld if this check throws.
   await options.beforeEnd?.(result as EditedStream);
   yield* pieces.take();
