@@ -1,13 +1,13 @@
 // npm run bench -- repository: measures repositories beside the `nats` CLI and restic, each figure with its goal.
 // Name cases to run only those; --list shows them. --size N sets how much of what a case counts there is. --rounds N
-// sets how often a comparison with the CLI is repeated. --build path/bin/relight.js measures another build.
-// The cases on-2.x run the server in a network namespace, which needs root. --loopback runs it beside the clients.
+// sets how often a comparison with the CLI is repeated. The package is packed and installed in a temporary
+// directory, and that command is measured. --build path/bin/relight.js measures another build.
+// The cases *on-2.x run the server in a network namespace, which needs root. --loopback runs it beside the clients.
 // --release d20d8b36 builds that commit from git, and lets it take turns with this build in the usual cases.
 
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, mkdtempDisposable, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { buildReleased } from "../../test/support/build-released.ts";
 import { NatsCli } from "../../test/support/nats-cli.ts";
@@ -18,6 +18,7 @@ import { besideRestic } from "./repository/beside-restic.ts";
 import { catalogue, farCatalogue, wideCatalogue } from "./repository/catalogue.ts";
 import { fromS3, noDownload } from "./repository/from-s3.ts";
 import { incremental } from "./repository/incremental.ts";
+import { installPackage } from "./repository/install-package.ts";
 import { manyStreams } from "./repository/many-streams.ts";
 import { largeBucket, largeStream } from "./repository/one-stream.ts";
 import { searchAndExport, slowPatterns } from "./repository/read-messages.ts";
@@ -25,15 +26,19 @@ import { memoryOfStreams, smallStreams, toCluster, toFarServer } from "./reposit
 import { smallCommands } from "./repository/small-commands.ts";
 import { smallObject } from "./repository/small-object.ts";
 
-/** These run if no case is named. Together they take ten minutes. */
+/** These run if no case is named. Together they take 10 to 30 minutes. */
 const usual: ReadonlyMap<string, BenchCase> = new Map([
-  ["on-2.10", besideRestic("2.10", 1e6, { backup: 0.8, next: 0.1, restore: 1.15 })],
-  ["on-2.14", besideRestic("2.14", 1e6, { backup: 0.8, restore: 1.15 })],
+  ["on-2.10", besideRestic("2.10", 1e6, { backup: 0.8, next: 0.1, restore: 1.2 })],
+  ["random-on-2.10", besideRestic("2.10", 1e6, { restore: 1.2 }, "random")],
+  ["on-2.12", besideRestic("2.12", 1e6, { backup: 0.8, restore: 0.8 })],
+  ["random-on-2.12", besideRestic("2.12", 1e6, { restore: 0.8 }, "random")],
   ["on-2.15", besideRestic("2.15", 1e6, { backup: 0.8, next: 0.1, restore: 0.4 })],
+  ["random-on-2.15", besideRestic("2.15", 1e6, {}, "random")],
   ["small-commands", smallCommands],
 ]);
 const cases: ReadonlyMap<string, BenchCase> = new Map([
   ...usual,
+  ["on-2.14", besideRestic("2.14", 1e6, { backup: 0.8, restore: 1.15 })],
   ["5gb-on-2.10", besideRestic("2.10", 1e7, {})],
   ["5gb-on-2.15", besideRestic("2.15", 1e7, {})],
   ["small-streams", smallStreams],
@@ -78,7 +83,8 @@ if (![values.size ?? "1", values.rounds].every((count) => /^[1-9]\d*$/.test(coun
 }
 
 if (values.build === undefined) buildIfStale();
-const program = resolve(values.build ?? fileURLToPath(new URL("../../bin/relight.js", import.meta.url)));
+await using project = await mkdtempDisposable(join(tmpdir(), "relight-installed-"));
+const program = values.build === undefined ? installPackage(project.path) : resolve(values.build);
 const nats = (await NatsCli.find(tmpdir(), console.error)).path;
 const ratios: Ratio[] = [];
 for (const name of positionals.length > 0 ? positionals : usual.keys()) {

@@ -23,7 +23,7 @@ export interface Release {
 }
 
 export interface BenchOptions {
-  /** The path of bin/relight.js. */
+  /** The path of the `relight` command. */
   readonly program: string;
   /** An earlier build to compare with. */
   readonly release?: Release | undefined;
@@ -81,7 +81,7 @@ type Time = "seconds" | "cpu" | "mainCpu" | "serverCpu";
 export const middle = (runs: readonly Run[], of: Time): number => median(runs.map((run) => run[of]));
 
 export const ratioLine = ({ what, beside, ratio, goal }: Ratio): string =>
-  `${what.padEnd(31)}${beside.padEnd(20)}${ratio.toFixed(2)}${goalText(ratio, goal)}`;
+  `${what.padEnd(34)}${beside.padEnd(20)}${ratio.toFixed(2)}${goalText(ratio, goal)}`;
 
 /** The geometric mean of each kind of time, over all jobs that were compared with a release. */
 export function releaseMeans(ratios: readonly Ratio[], commit: string): Ratio[] {

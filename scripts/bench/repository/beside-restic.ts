@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type Bench, type BenchCase, middle, type Ratio, type Run, sizeOf } from "./bench.ts";
 import { restoreGoals } from "./restores.ts";
 import { SeparateHost } from "./separate-host.ts";
-import { Site } from "./site.ts";
+import { type DataKind, Site } from "./site.ts";
 
 /** The most that each job may take, as a multiple of the CLI and restic. */
 type RatioGoals = Partial<Record<"backup" | "next" | "restore", number>>;
@@ -39,14 +39,14 @@ function buildsOf({ release, scratch }: Bench, directory: string, round = 0): re
   return round % 2 === 0 ? [released, ours] : [ours, released];
 }
 
-export const besideRestic = (version: string, size: number, goals: RatioGoals): BenchCase => ({
-  about: `messages of 0.5 KB on ${version}, backed up and restored`,
+export const besideRestic = (version: string, size: number, goals: RatioGoals, kind: DataKind = "json"): BenchCase => ({
+  about: `${kind} messages of 0.5 KB on ${version}, backed up and restored`,
   size,
   async run(bench) {
     await warmUp(bench, version);
     using host = bench.isLoopback ? undefined : new SeparateHost();
     await using site = await (host ? Site.startOn(host, bench, version) : Site.start(bench, version));
-    await site.addEvents(bench.size);
+    await site.addEvents(bench.size, kind);
     const at = (name: string): string => join(bench.scratch, name);
     const remove = (name: string): Promise<void> => rm(at(name), { recursive: true, force: true });
     const restic = (...args: string[]): Promise<Run> => bench.restic(["--repo", at("restic"), ...args]);
@@ -64,7 +64,7 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
       backups.restic.push(await restic("backup", at("nats")));
     }
     bench.compare("first backup", backups.ours, backups.cli, { mebibytes: 256 });
-    report(bench, `first backup, ${version}`, backups, goals.backup);
+    report(bench, `first backup, ${version}, ${kind}`, backups, goals.backup);
     for (const name of names) bench.print(`  stored by ${name}`, (await sizeOf(at(name))).bytes / 2 ** 20, "MiB");
 
     const restores = noTurns();
@@ -77,13 +77,13 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
       restores.cli.push(await site.restoreByCli(at("nats")));
     }
     bench.compare("restore", restores.ours, restores.cli, { ...restoreGoals, mebibytes: 200 });
-    report(bench, `restore, ${version}`, restores, goals.restore);
+    report(bench, `restore, ${version}, ${kind}`, restores, goals.restore);
 
     // The restores have made the stream anew, which the first backup after them has to find out.
     for (const { repository, program } of buildsOf(bench, "relight")) await site.backUpAgain(repository, program);
     const nexts = noTurns();
     for (let round = 0; round < bench.rounds; round++) {
-      await site.addToEvents(Math.ceil(bench.size / 100), round + 2);
+      await site.addToEvents(Math.ceil(bench.size / 100), round + 2, kind);
       for (const { name, repository, program } of buildsOf(bench, "relight", round))
         nexts[name].push(await site.backUpAgain(repository, program));
       await remove("nats");
@@ -91,7 +91,7 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
       nexts.restic.push(await restic("backup", at("nats")));
     }
     bench.compare("next backup, with 1 % more", nexts.ours, nexts.cli, { mebibytes: 256 });
-    report(bench, `next backup, ${version}`, nexts, goals.next);
+    report(bench, `next backup, ${version}, ${kind}`, nexts, goals.next);
   },
 });
 
@@ -117,6 +117,7 @@ function report(
   const peer = middle(cli, "seconds");
   const second = middle(restic, "seconds");
   bench.print("  restic", second, "s");
+  if (floor.length > 0) bench.print("  the floor", middle(floor, "seconds"), "s");
   const what = `${job}, ${bench.size / 1e6} M`;
   const server = middle(ours, "serverCpu") / middle(cli, "serverCpu");
   bench.ratios.push(

@@ -6,7 +6,7 @@ import { JetStreamApi } from "../../../src/jetstream/jetstream-api.ts";
 import { inParallel } from "../../../src/system/in-parallel.ts";
 import { until } from "../../../src/system/until.ts";
 import { assertSameStream } from "../../../test/support/compare-streams.ts";
-import { fillStream } from "../../../test/support/fill.ts";
+import { type FillOptions, fillStream } from "../../../test/support/fill.ts";
 import { fillAccount, smallStream } from "../../../test/support/fill-account.ts";
 import { readStream, type StreamContents } from "../../../test/support/read-stream.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
@@ -15,6 +15,8 @@ import type { Bench, Goals, Run, RunOptions } from "./bench.ts";
 import type { SeparateHost } from "./separate-host.ts";
 
 const concurrency = 8;
+
+export type DataKind = FillOptions["kind"];
 
 /** A server or a cluster with streams that are backed up, deleted and restored. */
 export class Site implements AsyncDisposable {
@@ -49,19 +51,19 @@ export class Site implements AsyncDisposable {
   }
 
   /** Adds one stream with messages of 0.5 KB, and a replica on every server. */
-  async addEvents(messages: number): Promise<void> {
+  async addEvents(messages: number, kind: DataKind = "json"): Promise<void> {
     await createStream(this.#connection, {
       name: "EVENTS",
       subjects: ["EVENTS.>"],
       num_replicas: this.#servers.length,
     });
-    await this.addToEvents(messages, 1);
+    await this.addToEvents(messages, 1, kind);
     this.#streams.push("EVENTS");
   }
 
-  async addToEvents(messages: number, seed: number): Promise<void> {
+  async addToEvents(messages: number, seed: number, kind: DataKind = "json"): Promise<void> {
     const subjects = Array.from({ length: 20 }, (_, index) => `EVENTS.${index}`);
-    await fillStream(this.#connection, "EVENTS", { messages, size: 500, kind: "json", subjects, seed });
+    await fillStream(this.#connection, "EVENTS", { messages, size: 500, kind, subjects, seed });
   }
 
   /** From now on, the commands reach the first server over a slower link. */
