@@ -97,7 +97,9 @@ async function acceptDestroyedBackups(installation: Installation): Promise<void>
     const [account, stream = ""] = address.split("/");
     return installation.ledgers.get(installation.keyOf(account, stream) ?? "")?.missing("lost").length === 0;
   });
-  if (releases.length === 0) return;
+  // Once the latest backups are intact again, the alarm about older ones has no other cure.
+  const advisesAccepting = ({ cure }: { readonly cure: string }): boolean => cure.includes("verify --accept-damage");
+  if (releases.length === 0 && !(await openAlarms(installation)).some(advisesAccepting)) return;
   for (const command of releases) await runRelease(installation, command);
   // Only the text of `verify` has this command, and not its JSON.
   await relight.run(["verify", "--accept-damage"]);
