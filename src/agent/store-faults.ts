@@ -1,6 +1,7 @@
 import { asRelightError, type ErrorCode, RelightError } from "../errors.ts";
 import { isKnownLocation } from "../repository/known-locations.ts";
-import { fateOf, lostRepository, Repository } from "../repository/repository.ts";
+import { Repository } from "../repository/repository.ts";
+import { fateOf, lostRepository } from "../repository/repository-config.ts";
 import type { Store } from "../repository/store/store.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { endsWithin } from "../system/ends-within.ts";

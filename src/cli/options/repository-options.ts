@@ -177,7 +177,8 @@ async function unlockWhole(
   flags: RepositoryFlags,
   { source = ownPassword, wrap = (store) => store, meanwhile, isForBackups, isOptional, onUnlock }: Opening,
 ): Promise<Repository> {
-  const { fateOf, Repository } = await import("../../repository/repository.ts");
+  const { Repository } = await import("../../repository/repository.ts");
+  const { fateOf } = await import("../../repository/repository-config.ts");
   const store = wrap(await storeOf(flags));
   const { encryption } = await Repository.readConfig(store).catch((error: unknown) => {
     if (!isRelightError(error, "REPOSITORY_NOT_FOUND") || fateOf(error)) throw error;
