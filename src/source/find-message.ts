@@ -9,11 +9,11 @@ import { Flag } from "../hints/flag.ts";
 import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
 import type { Repository } from "../repository/repository.ts";
-import { snapshotsWithStream } from "../repository/snapshots/kept-backups.ts";
-import { isUnreadable, keyOf, readUndamaged } from "../repository/snapshots/latest-entries.ts";
+import { isUnreadable, keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import type { Context } from "../system/context.ts";
 import { earlierStreams } from "./backups-at.ts";
+import { backupsWithSequence } from "./backups-with-sequence.ts";
 import { statesAt } from "./choose-state.ts";
 import { toMessageSource } from "./repository-source.ts";
 import { StreamReader } from "./stream-reader.ts";
@@ -114,10 +114,7 @@ async function* candidateStates(
     if (state?.next) yield withRemoved(state.next);
     if (state) yield withRemoved(state.entry);
   }
-  for (const name of (await snapshotsWithStream(repository, last)).toReversed()) {
-    const entry = (await readUndamaged(repository, name))?.streams.find((other) => keyOf(other) === keyOf(last));
-    if (entry && entry.lastSequence >= sequence) yield plainState(entry);
-  }
+  for await (const entry of backupsWithSequence(repository, last, sequence)) yield plainState(entry);
   // The backups before losses outlive their snapshots.
   yield* (await earlierStreams(repository, last)).map(plainState);
 }

@@ -4,7 +4,7 @@ import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { FoundMessage } from "../../maintenance/inspect/find-everywhere.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
-import { streamContextJson } from "../../results/message-json.ts";
+import { type ContextJson, streamContextJson } from "../../results/message-json.ts";
 import { MessageJsonLines } from "../../results/message-json-lines.ts";
 import { countText } from "../../text/text.ts";
 import { beginsWithDate } from "../../time/moment.ts";
@@ -16,7 +16,7 @@ import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { messageDetails } from "../output/message-lines.ts";
 import { printMessagesJson, printNothingFound } from "../output/print-content.ts";
-import { printMessage, terminalWidth, writeStdout } from "../output/print-text.ts";
+import { printMessage, terminalWidth, writeEach } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
 import { shownNames } from "../output/shown-names.ts";
 import type { CommandContext } from "../perform-command.ts";
@@ -71,7 +71,7 @@ interface Searched {
 }
 
 async function search(
-  { signal, onEvent, showProgress }: CommandContext<FoundMessage>,
+  { signal, onEvent, showProgress }: CommandContext<readonly FoundMessage[]>,
   streams: readonly string[],
   flags: Flags,
 ): Promise<Searched> {
@@ -79,7 +79,7 @@ async function search(
   const repository = await openRepositoryFromFlags(flags);
   const progress = showProgress();
   const searched = { count: 0, isDamaged: false };
-  const messages = findEverywhere(repository, {
+  const batches = findEverywhere(repository, {
     streams,
     select: selectionFromFlags(flags),
     signal,
@@ -89,36 +89,61 @@ async function search(
       printMessage(`${id.includes("/") ? id : `snapshot ${id}`} is damaged and was skipped\n`);
     },
   });
-  for await (const found of messages) {
-    await onEvent(found);
-    if (++searched.count === flags.limit) break;
+  for await (const batch of batches) {
+    const matches = flags.limit ? batch.slice(0, flags.limit - searched.count) : batch;
+    await onEvent(matches);
+    searched.count += matches.length;
+    if (searched.count === flags.limit) break;
   }
   return searched;
 }
 
-function foundRenderer(): Renderer<Searched, FoundMessage> {
+function foundRenderer(): Renderer<Searched, readonly FoundMessage[]> {
   const lines = new MessageJsonLines();
-  let last = "";
+  const spanText = oncePerRun(snapshotsLine);
+  const fields = oncePerRun(
+    ({ stream, snapshots }): ContextJson => ({ ...streamContextJson(stream, shownNames()), snapshots }),
+  );
+  let lastStream = "";
+  const matchText = (match: FoundMessage): string => {
+    const heading = match.stream === lastStream ? "" : `${lastStream && "\n"}${shownNames().inText(match.stream)}\n`;
+    lastStream = match.stream;
+    return heading + messageDetails(match.message) + spanText(match);
+  };
   return {
-    eventText: (found) => {
-      const heading = found.stream === last ? "" : `${last && "\n"}${shownNames().inText(found.stream)}\n`;
-      last = found.stream;
-      return writeStdout(heading + details(found), terminalWidth());
-    },
-    eventJson: ({ stream, snapshots, message }) =>
-      printMessagesJson(lines, [message], { ...streamContextJson(stream, shownNames()), snapshots }),
+    eventText: (matches) => writeEach(matches.values().map(matchText), terminalWidth()),
+    eventJson: (matches) =>
+      printMessagesJson(
+        lines,
+        matches.map(({ message }) => message),
+        (index) => fields(matches[index] as FoundMessage),
+      ),
     text: ({ count }) => {
       if (count === 0) printNothingFound();
     },
   };
 }
 
-function details({ message, snapshots: { count, first, last } }: FoundMessage): string {
-  if (count === 0)
-    return `${messageDetails(message)}            found in the continuous backup, but not in any snapshot\n`;
+/** Consecutive matches are usually in the same stream and snapshots, so they can share what describes those. */
+function oncePerRun<Value>(describe: (match: FoundMessage) => Value): (match: FoundMessage) => Value {
+  let cached: { readonly match: FoundMessage; readonly value: Value } | undefined;
+  return (match) => {
+    if (!cached || !hasSameOrigin(cached.match, match)) cached = { match, value: describe(match) };
+    return cached.value;
+  };
+}
+
+const hasSameOrigin = (a: FoundMessage, b: FoundMessage): boolean =>
+  a.stream === b.stream &&
+  a.snapshots.count === b.snapshots.count &&
+  a.snapshots.first === b.snapshots.first &&
+  a.snapshots.last === b.snapshots.last;
+
+function snapshotsLine({ snapshots: { count, first, last } }: FoundMessage): string {
+  if (count === 0) return "            found in the continuous backup, but not in any snapshot\n";
   // This prefix of the id is enough to identify a snapshot.
   const [from, to] = [first, last].map((id) => id.replace(/\..*/, ""));
-  return `${messageDetails(message)}            in ${countText(count, "snapshot")}: ${from}${count > 1 ? ` to ${to}` : ""}\n`;
+  return `            in ${countText(count, "snapshot")}: ${from}${count > 1 ? ` to ${to}` : ""}\n`;
 }
 
 /** In restic the snapshot is a flag too, but other commands here take it as their first argument. */

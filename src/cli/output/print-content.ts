@@ -92,7 +92,7 @@ export async function printContentJson(listing: Listing, base64 = false): Promis
   const { fields = {} } = listing;
   const lines = new MessageJsonLines(base64);
   for await (const content of listing.content) {
-    if (content.kind === "messages") await printMessagesJson(lines, content.messages, fields);
+    if (content.kind === "messages") await printMessagesJson(lines, content.messages, () => fields);
     else await writeEach(entryLines(content.entries, fields));
   }
 }
@@ -101,10 +101,11 @@ export async function printContentJson(listing: Listing, base64 = false): Promis
 export async function printMessagesJson(
   lines: MessageJsonLines,
   messages: Iterable<ArchivedMessage>,
-  fields: ContextJson,
+  fieldsAt: (index: number) => ContextJson,
 ): Promise<void> {
+  let index = 0;
   for (const message of messages) {
-    lines.add(message, fields);
+    lines.add(message, fieldsAt(index++));
     if (lines.length >= chunkBytes) await writeStdoutFully(lines.take());
   }
   if (lines.length > 0) await writeStdoutFully(lines.take());

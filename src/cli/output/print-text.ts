@@ -164,18 +164,18 @@ export function writeStdoutFully(bytes: Uint8Array): Promise<void> {
 }
 
 /** Writes many short texts in fewer pieces. */
-export async function writeEach(texts: Iterable<string>): Promise<void> {
+export async function writeEach(texts: Iterable<string>, width?: number): Promise<void> {
   const nudge = new GarbageNudge();
   keepHeapSmall();
   let text = "";
   for (const next of texts) {
     text += next;
     if (text.length < 64 * 1024) continue;
-    await writeStdout(text);
+    await writeStdout(text, width);
     nudge.used(text.length);
     text = "";
   }
-  await writeStdout(text);
+  await writeStdout(text, width);
 }
 
 /** Writes a JSON document to stdout, on a line of its own. */

@@ -44,14 +44,15 @@ describe("a search in all snapshots", () => {
     }
     assert.equal(expected.size, 20 + 5 + 8 + 2);
     const found = new Map<string, object>();
-    for await (const one of findEverywhere(story.repository, { streams: ["ORDERS", "KV_users"] })) {
+    const batches = await Array.fromAsync(findEverywhere(story.repository, { streams: ["ORDERS", "KV_users"] }));
+    for (const one of batches.flat()) {
       const key = `${one.stream} ${one.message.sequence} ${one.message.time}`;
       assert.equal(found.has(key), false, `${key} is found twice`);
       found.set(key, one.snapshots);
     }
     // A lookahead is matched in a worker.
     const select = { payloads: [compilePayloadPattern("^(?=blue)")] };
-    const matches = await Array.fromAsync(findEverywhere(story.repository, { streams: [], select }));
+    const matches = (await Array.fromAsync(findEverywhere(story.repository, { streams: [], select }))).flat();
     assert.deepEqual(
       matches.map(({ stream, message, snapshots }) => [stream, message.sequence, snapshots.count]),
       [["$G/KV_users", 2, 4]],

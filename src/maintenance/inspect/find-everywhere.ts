@@ -47,10 +47,13 @@ export interface FindOptions extends Context {
 }
 
 /**
- * Finds messages in all snapshots and the log, in ascending order within each stream. Each segment is read only once. Throws
- * STREAM_NOT_FOUND, BACKUP_EXPIRED and the repository's read errors.
+ * Finds messages in all snapshots and the log, in ascending order within each stream. Each segment is read only once. A batch
+ * is never empty, and belongs to one stream. Throws STREAM_NOT_FOUND, BACKUP_EXPIRED and the repository's read errors.
  */
-export async function* findEverywhere(repository: Repository, options: FindOptions): AsyncGenerator<FoundMessage> {
+export async function* findEverywhere(
+  repository: Repository,
+  options: FindOptions,
+): AsyncGenerator<readonly FoundMessage[]> {
   const { ids, streams } = await readRecordUses(repository, options);
   const reader = new SegmentReader();
   const followed = await followedSegments(repository, new Set(streams.keys()), options);
@@ -136,7 +139,7 @@ async function* findInStream(
   reader: SegmentReader,
   { stream, ids, segments }: SearchedStream,
   { select = {}, signal, onRead }: FindOptions,
-): AsyncGenerator<FoundMessage> {
+): AsyncGenerator<readonly FoundMessage[]> {
   const objects = ObjectSubjects.of(select.subjects);
   const isSelected = (segment: Segment): boolean => {
     const { first, last } = segment;
@@ -173,13 +176,15 @@ async function* findInStream(
   }
   yield* ready(Number.POSITIVE_INFINITY);
 
-  function* ready(before: number): Generator<FoundMessage> {
+  function* ready(before: number): Generator<readonly FoundMessage[]> {
     const ended = [...waiting].filter(([, { message }]) => message.sequence < before);
-    for (const [key, { message, having }] of ended.sort(([, a], [, b]) => order(a.message, b.message))) {
+    if (ended.length === 0) return;
+    ended.sort(([, a], [, b]) => order(a.message, b.message));
+    yield ended.map(([key, { message, having }]) => {
       waiting.delete(key);
       const [first = "", last = ""] = [ids[having.first], ids[having.last]];
-      yield { stream, message, snapshots: { count: having.snapshots, first, last } };
-    }
+      return { stream, message, snapshots: { count: having.snapshots, first, last } };
+    });
   }
 }
 

@@ -14,6 +14,7 @@ import { pruneRepository } from "../../repository/retention/prune.ts";
 import { snapshotId } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
+import { findMessages } from "../../source/find-message.ts";
 import { sum } from "../../system/sum.ts";
 import { findEverywhere } from "./find-everywhere.ts";
 import { listSnapshots } from "./list-snapshots.ts";
@@ -64,7 +65,12 @@ async function watchReads(job: (repository: Repository) => Promise<unknown>) {
     return await work().finally(() => active--);
   });
   await job(await story.open(store));
-  return { snapshots: names.filter((name) => name.startsWith("snapshots/")), maxActive };
+  return { reads: names.length, snapshots: names.filter((name) => name.startsWith("snapshots/")), maxActive };
+}
+
+async function findOrder(repository: Repository, sequence: number) {
+  const { entry } = await lastBackup(story.repository, "ORDERS");
+  return await findMessages({}, repository, entry, { id: { sequence } });
 }
 
 describe("a scan of many snapshots", () => {
@@ -75,7 +81,7 @@ describe("a scan of many snapshots", () => {
         for (let sequence = first; sequence <= last; sequence++) expected.getOrInsert(sequence, []).push(id);
     const found = await Array.fromAsync(findEverywhere(story.repository, { streams: ["ORDERS"] }));
     assert.deepEqual(
-      found.map(({ message, snapshots }) => [message.sequence, snapshots]),
+      found.flat().map(({ message, snapshots }) => [message.sequence, snapshots]),
       [...expected].map(([sequence, ids]) => [sequence, { count: ids.length, first: ids[0], last: ids.at(-1) }]),
     );
   });
@@ -92,6 +98,7 @@ describe("a scan of many snapshots", () => {
     snapshots: listSnapshots,
     stats: repositoryStats,
     find: (repository) => findEverywhere(repository, { streams: ["ORDERS"] }).next(),
+    "a search for one message": (repository) => findOrder(repository, 3),
     verify: verifyRepository,
     forget: (repository) => forgetBackups(repository, { last: 1000 }, { dryRun: true }),
     prune: (repository) => pruneRepository(repository, { dryRun: true }),
@@ -105,6 +112,18 @@ describe("a scan of many snapshots", () => {
       assert.ok(maxActive >= 32, `${maxActive} at a time`);
     });
   }
+
+  it("for one message finds the newest backup that has it, without opening every backup", async () => {
+    const [, newestWithIt] = (await readEachRecord()).findLast(([, { live }]) => live.has(3)) ?? assert.fail();
+    const { reads, snapshots } = await watchReads(async (repository) => {
+      const matches = await findOrder(repository, 3);
+      assert.deepEqual(
+        matches.map(({ message, state }) => [message.sequence, state.entry.lastSequence]),
+        [[3, newestWithIt.through]],
+      );
+    });
+    assert.ok(reads - snapshots.length < copies / 2, `${reads - snapshots.length} other reads`);
+  });
 
   it("for a period reads no snapshot outside it, except the newest", async () => {
     const names = await story.repository.snapshots();
