@@ -12,6 +12,7 @@ import { watchedStore } from "../../test/support/watched-store.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { snapshotId } from "../repository/snapshots/snapshot.ts";
 import { basesAt } from "./bases-at.ts";
 import type { StreamState } from "./stream-state.ts";
 import { plainState } from "./stream-state.ts";
@@ -20,6 +21,26 @@ const withClock = (story: RepositoryStory, aheadMs: number): Promise<Repository>
   story.open({ ...watchedStore(story.store, (_, work) => work()), now: async () => new Date(Date.now() + aheadMs) });
 
 describe("the base of a moment", { concurrency: true }, () => {
+  it("is found, with a warning, if an entry is dated before its own record", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    await (await RawBucket.create(story.server.nc, "B")).put("k", "one");
+    const { snapshot } = await story.backUp();
+    const time = new Date(Date.parse(snapshot.started) - 3_600_000);
+    const takenAt = time.toISOString();
+    const streams = snapshot.streams.map((entry) => ({ ...entry, takenAt }));
+    await story.repository.writeSnapshot({
+      ...snapshot,
+      id: snapshotId(time),
+      started: takenAt,
+      finished: takenAt,
+      streams,
+    });
+    let reads = 0;
+    const bounded = watchedStore(story.store, (_, work) => (++reads < 200 ? work() : assert.fail("an endless search")));
+    const moment = await momentOf(await story.open(bounded), "KV_B", new Date(+time + 60_000));
+    assert.notDeepEqual(moment.warnings, []);
+  });
+
   for (const aheadMs of testedCases([120_000], -120_000)) {
     for (const isFollowed of [false, true]) {
       it(`FO-21: goes by the server's clock if the store's is off by ${aheadMs} ms, followed: ${isFollowed}`, async () => {

@@ -180,7 +180,9 @@ async function goBackToBase(search: Search, proposed: StreamState): Promise<Stre
     const observedServerMs = await lastObservedServerMs(repository, record);
     if (observedServerMs <= at.getTime()) return await goBackToRunBefore(search, state, record);
     const older = await backupBefore(search, record);
-    if (!older) return { ...state, seenUntil: new Date(observedServerMs).toISOString() };
+    // An entry that is dated before its own record leads back to itself, and the loop would never end.
+    const hasMovedBack = older !== undefined && older.entry.takenAt < state.entry.takenAt;
+    if (!hasMovedBack) return { ...state, seenUntil: new Date(observedServerMs).toISOString() };
     state = { ...older, next: older.next ?? state.entry };
   }
 }
