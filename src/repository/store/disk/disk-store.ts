@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { createReadStream, stat as statWithCallback } from "node:fs";
+import { createReadStream } from "node:fs";
 import { type FileHandle, open, readdir, readFile, rm, stat, unlink, writeFile } from "node:fs/promises";
 import { constants } from "node:os";
 import { dirname, join } from "node:path";
-import { getSystemErrorMap, promisify } from "node:util";
+import { getSystemErrorMap } from "node:util";
 import { RelightError } from "../../../errors.ts";
 import { systemClock } from "../../../system/clock.ts";
 import { isDirectory, makeDirectory } from "../../../system/files/make-directory.ts";
@@ -34,14 +34,6 @@ const abandonedMs = 24 * 3_600_000;
 /** How many files one look-up touches. */
 const maxLookedUp = 500;
 const configName = "config";
-/** A listing has thousands of files, and this takes half the CPU time of the `stat` of `fs/promises`. */
-const statQuickly = promisify(statWithCallback);
-
-/** The steps of a write that concurrent writes to one folder share. They are more than half of its system calls. */
-interface WrittenFolder {
-  readonly prepare: () => Promise<DiskAccess | undefined>;
-  readonly sync: () => Promise<void>;
-}
 
 /** Objects as files in a directory. New ones get the owner and mode of the repository. */
 export class DiskStore implements Store {
@@ -244,7 +236,7 @@ export class DiskStore implements Store {
 
   async #stat(name: string): Promise<StoredObject | undefined> {
     try {
-      const found = await statQuickly(join(this.address, name));
+      const found = await stat(join(this.address, name));
       return found.isFile() ? { name, bytes: found.size, modified: found.mtime } : undefined;
     } catch (error) {
       // It was deleted since it was listed.
