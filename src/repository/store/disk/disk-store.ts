@@ -35,6 +35,12 @@ const abandonedMs = 24 * 3_600_000;
 const maxLookedUp = 500;
 const configName = "config";
 
+/** The steps of a write that concurrent writes to one folder share. They are more than half of its system calls. */
+interface WrittenFolder {
+  readonly prepare: () => Promise<DiskAccess | undefined>;
+  readonly sync: () => Promise<void>;
+}
+
 /** Objects as files in a directory. New ones get the owner and mode of the repository. */
 export class DiskStore implements Store {
   readonly address: string;
