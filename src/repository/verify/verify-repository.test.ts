@@ -313,7 +313,7 @@ describe("RP-34, RP-35: verify, on a store that keeps objects back", () => {
     await written.snapshot(2, [paged]);
     const copy = objectOf(page.copies[0] as PiecePlace);
     const found = await verifyRepository(written.open(failing(written, copy, "STORE_FAILED")));
-    assert.deepEqual(unavailableIn(found), [["STORE_FAILED", copy, objectOf(paged.record)]]);
+    assert.deepEqual(unavailableIn(found), [["STORE_FAILED", ...[copy, objectOf(paged.record)].sort()]]);
   });
 
   it("names an archived pack without reading it, until it is thawed", async () => {
