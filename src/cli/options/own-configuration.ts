@@ -2,7 +2,7 @@ import { accessSync, constants, existsSync, realpathSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { xdgPath } from "../../system/home-directory.ts";
 
-/** Where `relight setup` puts the agent's file. Undefined without a home directory. */
+/** Where `relight setup` puts the configuration file. Undefined without a home directory. */
 export const ownConfiguration = (): string | undefined => xdgPath("XDG_CONFIG_HOME", "relight/relight.yaml");
 
 function existingOwnConfiguration(): string | undefined {

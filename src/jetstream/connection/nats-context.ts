@@ -48,7 +48,10 @@ const unsupported: Readonly<Record<string, string>> = {
 
 const contextFile = { kind: "a context", code: "CONTEXT_INVALID" } as const;
 
-/** Returns the folder of `context/<name>.json` and `context.txt`, below XDG_CONFIG_HOME or else ~/.config. Throws CONTEXT_INVALID without a home directory. */
+/**
+ * Returns the folder of `context/<name>.json` and `context.txt`, below XDG_CONFIG_HOME or else ~/.config.
+ * Throws CONTEXT_INVALID without a home directory.
+ */
 export function contextFolder(environment: Environment): string {
   const folder = xdgPath("XDG_CONFIG_HOME", "nats", environment);
   if (folder !== undefined) return folder;

@@ -8,7 +8,7 @@ const minConcurrency = 4;
 const maxEntriesAhead = 4_000;
 
 /**
- * The one way to read many snapshots: in order, and ahead of the caller. The window starts small, so that a caller who
+ * Reads many snapshots in order, and ahead of the caller. The window starts small, so that a caller who
  * stops early wastes few requests. It stays small if the snapshots have many streams.
  */
 export async function* scanSnapshots<Result extends Snapshot | undefined>(
