@@ -35,9 +35,13 @@ describe("the base of a moment", { concurrency: true }, () => {
       finished: takenAt,
       streams,
     });
+    // An endless search is served from caches and starves the timers, so no timeout or request limit would end it.
+    const repository = await story.open(story.store);
+    const readRecord = repository.readRecord.bind(repository);
     let reads = 0;
-    const bounded = watchedStore(story.store, (_, work) => (++reads < 200 ? work() : assert.fail("an endless search")));
-    const moment = await momentOf(await story.open(bounded), "KV_B", new Date(+time + 60_000));
+    repository.readRecord = async (place) =>
+      ++reads < 200 ? await readRecord(place) : assert.fail("an endless search");
+    const moment = await momentOf(repository, "KV_B", new Date(+time + 60_000));
     assert.notDeepEqual(moment.warnings, []);
   });
 

@@ -179,17 +179,20 @@ async function goBackToBase(search: Search, proposed: StreamState): Promise<Stre
     const record = await repository.readRecord(state.entry.record);
     const observedServerMs = await lastObservedServerMs(repository, record);
     if (observedServerMs <= at.getTime()) return await goBackToRunBefore(search, state, record);
-    const older = await backupBefore(search, record);
-    // An entry that is dated before its own record leads back to itself, and the loop would never end.
-    const hasMovedBack = older !== undefined && older.entry.takenAt < state.entry.takenAt;
-    if (!hasMovedBack) return { ...state, seenUntil: new Date(observedServerMs).toISOString() };
+    const older = await backupBefore(search, state.entry, record);
+    if (!older) return { ...state, seenUntil: new Date(observedServerMs).toISOString() };
     state = { ...older, next: older.next ?? state.entry };
   }
 }
 
 /** A backup before this one, and near the moment. Undefined if none can be its base. */
-async function backupBefore({ at, proposeAt }: Search, record: StreamRecord): Promise<StreamState | undefined> {
-  const takenStoreMs = Date.parse(record.takenAt);
+async function backupBefore(
+  { at, proposeAt }: Search,
+  entry: StreamEntry,
+  record: StreamRecord,
+): Promise<StreamState | undefined> {
+  // An entry can be dated before its own record. A search from the record's time would then find that entry again.
+  const takenStoreMs = Math.min(Date.parse(entry.takenAt), Date.parse(record.takenAt));
   const earliestTakenAt = findEarliestBaseTime(record, at);
   // If the store's clock is far behind, many backups are too new. Try to jump over them, and else go back by one.
   const oneBackStoreMs = takenStoreMs - 1;
@@ -198,7 +201,7 @@ async function backupBefore({ at, proposeAt }: Search, record: StreamRecord): Pr
     const older = await proposeAt(storeMs, keyOf(record));
     // A stream that was gone at that time has no next backup, so the search could not go forward again.
     if (older?.next === undefined && storeMs < oneBackStoreMs) continue;
-    if (older && older.entry.takenAt >= earliestTakenAt && older.entry.takenAt < record.takenAt) return older;
+    if (older && older.entry.takenAt >= earliestTakenAt && Date.parse(older.entry.takenAt) < takenStoreMs) return older;
   }
   return undefined;
 }
