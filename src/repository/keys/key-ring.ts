@@ -2,10 +2,10 @@ import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { systemClock } from "../../system/clock.ts";
-import { readAhead } from "../../system/in-parallel.ts";
 import { type KeyHolder, newKeyPair, type RepositoryKeys, type Unlock } from "../packs/keys.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable } from "../snapshots/latest-entries.ts";
+import { scanSnapshots } from "../snapshots/scan-snapshots.ts";
 import type { Store, StoredObject } from "../store/store.ts";
 import {
   type KeyWriting,
@@ -225,21 +225,18 @@ export class KeyRing {
   }
 }
 
-/** Snapshots that are read in parallel. */
-const concurrency = 8;
-
 /**
  * Call this before removing a key. After an interrupted rotation, another key file may hold keys that ours lacks.
  * Throws WRONG_KEY if a snapshot needs those keys, and the store's errors.
  */
 export async function refuseLosingKeys(catalogue: Pick<Catalogue, "snapshots" | "readSnapshot">): Promise<void> {
   const names = await catalogue.snapshots();
-  const opens = readAhead(names, concurrency, async (name) => {
+  const opens = scanSnapshots(names, async (name) => {
     try {
-      await catalogue.readSnapshot(name);
+      return await catalogue.readSnapshot(name);
     } catch (error) {
       // A damaged or inaccessible snapshot must not block the removal of a leaked key.
-      if (isUnreadable(error)) return;
+      if (isUnreadable(error)) return undefined;
       if (!isRelightError(error, "WRONG_KEY")) throw error;
       throw new RelightError("WRONG_KEY", `the keys were rotated: ${name.name} requires a newer key`, {
         cause: error,

@@ -1,8 +1,9 @@
 // With per-stream retention, one stream's backup can "expire" from a snapshot that stays for other streams. These
 // functions find the backups that remain. See docs/design/retention.md.
-import { readAhead } from "../../system/in-parallel.ts";
+import { inTurns } from "../../system/in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { keyOf, readableSnapshots, readUndamaged } from "./latest-entries.ts";
+import { scanSnapshots } from "./scan-snapshots.ts";
 import { isInShard } from "./shard.ts";
 import { type ExpiredEntry, isRepeat, type Snapshot, type StreamEntry } from "./snapshot.ts";
 
@@ -64,6 +65,34 @@ export async function* backupsUpTo(
   }
 }
 
+/** Finds a stream's last backup, if that is later than `after`. Throws the store's errors. */
+export type LastEntryFinder = (stream: StreamName, after: string) => Promise<StreamEntry | undefined>;
+
+/** Also finds released streams, which the newest snapshots lack. All calls share one scan, newest first, that goes only as far as they need. */
+export function lastEntryFinder(catalogue: Catalogue): LastEntryFinder {
+  const found = new Map<string, { readonly entry: StreamEntry; readonly runStarted: string }>();
+  const inTurn = inTurns(1);
+  let scan: AsyncGenerator<Snapshot> | undefined;
+  let scannedBackTo: string | undefined;
+  return (stream, after) =>
+    inTurn(async () => {
+      const key = keyOf(stream);
+      scan ??= readableSnapshots(catalogue, (await catalogue.snapshots()).toReversed());
+      // Beyond the newest snapshot with the stream, only a run that overlapped it can have a newer backup.
+      while (scannedBackTo === undefined || scannedBackTo >= (found.get(key)?.runStarted ?? after)) {
+        const { done, value: snapshot } = await scan.next();
+        if (done) break;
+        scannedBackTo = snapshot.finished;
+        for (const entry of snapshot.streams) {
+          const isNewer = entry.takenAt > (found.get(keyOf(entry))?.entry.takenAt ?? "");
+          if (isNewer) found.set(keyOf(entry), { entry, runStarted: snapshot.started });
+        }
+      }
+      const entry = found.get(key)?.entry;
+      return entry && entry.takenAt > after ? entry : undefined;
+    });
+}
+
 export interface OlderBackup {
   /** Undefined if the stream has no backup left up to that time. */
   backup?: KeptBackup;
@@ -98,11 +127,11 @@ export async function findOlderBackups(
     searches.filter(
       ({ stream, notAfter, notBefore = 0 }) => notBefore <= +time && +time <= notAfter && isInShard(stream, shard),
     );
-  const read = async (name: SnapshotName): Promise<readonly [SnapshotName, Snapshot | undefined]> => {
+  const read = async (name: SnapshotName): Promise<Snapshot | undefined> => {
     const isNeeded = searchesIn(name).some(({ stream }) => !isNotedExpired(catalogue, name, stream));
-    return [name, isNeeded ? await readUndamaged(catalogue, name) : undefined];
+    return isNeeded ? await readUndamaged(catalogue, name) : undefined;
   };
-  for await (const [name, snapshot] of readAhead(newestFirst, 4, read)) {
+  for await (const [name, snapshot] of scanSnapshots(newestFirst, read)) {
     const areAllFinished = searches.every(({ notBefore = 0 }) => +name.time < notBefore);
     if (areAllFinished) break;
     const entries = new Map(snapshot?.streams.map((entry) => [keyOf(entry), entry]));

@@ -9,7 +9,7 @@ import { LossReader } from "../../repository/losses/read-losses.ts";
 import { listReports } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readRestores, type TailOfBackup } from "../../repository/restores/restore-records.ts";
-import { lastBackups } from "../../repository/retention/backup-histories.ts";
+import { type LastEntryFinder, lastEntryFinder } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import { mayHaveLoss, observedAt, type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
@@ -36,8 +36,8 @@ interface ReadBackups {
   readonly entries: ReadonlyMap<string, StreamEntry>;
   readonly accidents: Accidents;
   readonly losses: LossReader;
-  /** Unlike `entries`, it includes released streams. The first call reads every snapshot. */
-  readonly readLastBackups: () => ReturnType<typeof lastBackups>;
+  /** Unlike `entries`, it includes released streams. */
+  readonly findLastEntry: LastEntryFinder;
 }
 
 /** The calls of one recovery share a log, and so read the repository once. */
@@ -68,12 +68,8 @@ export async function readKnownBackups(
       newestEntries(repository),
       Accidents.open(repository, session),
     ]);
-    let reading: ReturnType<typeof lastBackups> | undefined;
-    const readLastBackups: ReadBackups["readLastBackups"] = () => {
-      reading ??= repository.snapshots().then((names) => lastBackups(repository, names));
-      return reading;
-    };
-    return { repository, account, entries, accidents, losses: new LossReader(repository), readLastBackups };
+    const findLastEntry = lastEntryFinder(repository);
+    return { repository, account, entries, accidents, losses: new LossReader(repository), findLastEntry };
   };
   const backups = alreadyRead.get(log) ?? (await read().catch(ignoring()));
   if (backups) alreadyRead.set(log, backups);
@@ -196,8 +192,8 @@ export async function findReleasedDeletion(
   { entry, chosenAt }: StreamState,
 ): Promise<JudgedLoss | undefined> {
   if (backups.kind !== "read" || chosenAt === undefined || backups.entries.has(keyOf(entry))) return undefined;
-  const last = (await backups.readLastBackups()).get(keyOf(entry))?.entry;
-  if (!last || wasPresent(last) || last.takenAt <= entry.takenAt || last.takenAt <= chosenAt) return undefined;
+  const last = await backups.findLastEntry(entry, newestTime([entry.takenAt, chosenAt]));
+  if (!last || wasPresent(last)) return undefined;
   const { repository } = backups;
   const [restored, deleted] = await Promise.all([
     repository.readRecord(entry.record),
