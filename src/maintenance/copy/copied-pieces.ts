@@ -18,6 +18,7 @@ import {
 } from "../../repository/snapshots/stream-record.ts";
 import { withoutWithdrawn } from "../../repository/store/deletions.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
+import { smallRequestConcurrency } from "../../repository/store/store.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 
 export interface CopiedRecord {
@@ -56,7 +57,6 @@ const isAt = (copied: CopiedRecord | undefined, place: PiecePlace): boolean =>
   copied !== undefined && pieceLocationKey(copied.record) === pieceLocationKey(place);
 
 const progressPrefix = `${pendingPrefix}copy-`;
-const concurrency = 16;
 
 /** Finds those of the packs that the target can use. */
 type FindUsable = (packs: ReadonlySet<string>) => Promise<ReadonlySet<string>>;
@@ -96,7 +96,7 @@ export class CopiedPieces {
     const copies = new Map(snapshot.streams.map((entry) => [keyOf(entry), entry]));
     // For these, a partial copy repeats other backups than the original has.
     for (const key of partial?.partialCopy?.without ?? []) copies.delete(key);
-    await inParallel(original.streams, concurrency, async (entry) => {
+    await inParallel(original.streams, smallRequestConcurrency, async (entry) => {
       const copy = copies.get(keyOf(entry));
       if (copy && [copy.record.pack, ...copy.packs].every((pack) => usable.has(pack)))
         await this.#pairBackup(entry.record, copy);
@@ -191,6 +191,6 @@ export class CopiedPieces {
 
   /** Call this when all copied pieces are in a snapshot. */
   async finish(): Promise<void> {
-    await inParallel([...this.#notes], concurrency, (name) => this.endCheckpoint(name));
+    await inParallel([...this.#notes], smallRequestConcurrency, (name) => this.endCheckpoint(name));
   }
 }

@@ -3,6 +3,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { smallRequestConcurrency } from "../../repository/store/store.ts";
 import { inTurns } from "../../system/in-parallel.ts";
 import { type CopiedPieces, segmentKey } from "./copied-pieces.ts";
 
@@ -30,8 +31,6 @@ const maxWindow = { snapshots: 64, weight: 32_000 };
 const maxCachedBytes = 16 * 1024 * 1024;
 /** A larger segment is limited by bandwidth, not by latency, so prefetching it would only take memory. */
 const maxSegmentBytes = 1024 * 1024;
-/** Prefetches of pieces that are in flight. */
-const concurrency = 32;
 
 /** A measure of the memory that a decoded snapshot takes. Pure. */
 export const snapshotWeight = ({ streams }: Snapshot): number =>
@@ -54,7 +53,7 @@ export class SourceReader implements Pick<Repository, "readRecord" | "readPiece"
   readonly #records = new Map<string, Promise<StreamRecord | undefined>>();
   readonly #segments = new Map<string, Promise<Uint8Array | undefined>>();
   #cachedBytes = 0;
-  readonly #inTurn = inTurns(concurrency);
+  readonly #inTurn = inTurns(smallRequestConcurrency);
 
   constructor(source: Repository, options: SourceReaderOptions) {
     this.#source = source;

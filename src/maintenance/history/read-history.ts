@@ -2,6 +2,7 @@ import { type Accident, dayOf, mergeAccidents } from "../../repository/daily/dai
 import { DayReader, type RecordedDay, readDays } from "../../repository/daily/day-reader.ts";
 import type { HistoryRecord } from "../../repository/history/history-record.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { smallRequestConcurrency } from "../../repository/store/store.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { dayMs } from "../../time/duration.ts";
 import { accidentEntry, entryKinds, type HistoryEntry, operationEntries } from "./history-entries.ts";
@@ -18,8 +19,6 @@ export interface History {
   /** The names of the objects that are damaged or withheld. Their entries are missing. */
   readonly unreadable: readonly string[];
 }
-
-const concurrency = 16;
 
 /** The records of an operation, and the backup that detects an accident, may lie this far outside a period. */
 const marginMs = dayMs;
@@ -59,7 +58,7 @@ export class HistoryReader {
     });
     const wanted = listed.filter(({ time }) => !until || Number(time) <= Number(until) + marginMs);
     const unreadable: string[] = [];
-    const records = readAhead(wanted, concurrency, async ({ id, name, read }) => {
+    const records = readAhead(wanted, smallRequestConcurrency, async ({ id, name, read }) => {
       const record = this.#records.get(id) ?? (await read());
       if (record) this.#records.set(id, record);
       else unreadable.push(name);

@@ -1,6 +1,7 @@
 import { inParallel } from "../../system/in-parallel.ts";
 import type { AuditEvent } from "../snapshots/audit-event.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
+import { smallRequestConcurrency } from "../store/store.ts";
 import { listReports, type ReportName, readIntactReport, writeReport } from "./reports.ts";
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
@@ -10,7 +11,6 @@ interface AuditReport {
 }
 
 const auditKind = "audit-events";
-const concurrency = 16;
 
 /** Stores the events in one report. The next backup of each stream checks them. Throws the store's errors. */
 export async function recordAuditEvents(repository: Reports, events: readonly AuditEvent[]): Promise<void> {
@@ -31,7 +31,7 @@ export async function readAuditEvents(
   const reports = (listed ?? (await listReports(repository))).filter(({ kind }) => kind === auditKind);
   const cached = cache.get(repository);
   const eventsByReport = new Map<string, readonly AuditEvent[]>();
-  await inParallel(reports, concurrency, async (report) => {
+  await inParallel(reports, smallRequestConcurrency, async (report) => {
     const events = cached?.get(report.name) ?? (await readIntactReport<AuditReport>(repository, report))?.events;
     if (events) eventsByReport.set(report.name, events);
   });

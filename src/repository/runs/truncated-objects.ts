@@ -5,13 +5,12 @@ import { commonPrefix, deleteSnapshots } from "../snapshots/receipts.ts";
 import type { Shard } from "../snapshots/shard.ts";
 import { withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn, listOwnEnds } from "../store/object-names.ts";
-import { isWithheld } from "../store/store.ts";
+import { isWithheld, smallRequestConcurrency } from "../store/store.ts";
 import { endNote } from "./end-note.ts";
 import { isNoteFor } from "./prune-notes.ts";
 
 const prefix = "snapshots/";
 const isNote = /^snapshots\/(?:pending|prune|release)-/;
-const concurrency = 16;
 
 /** The fields of a pending note that name the snapshots that its run is about to write. */
 interface Announcement {
@@ -36,7 +35,7 @@ export async function removeTruncatedObjects(catalogue: Catalogue, shard?: Shard
     const announced = note?.snapshots ?? (note?.snapshot === undefined ? [] : [note.snapshot]);
     const written = await findWritten(catalogue, announced);
     const truncated: string[] = [];
-    await inParallel(written, concurrency, async (id) => {
+    await inParallel(written, smallRequestConcurrency, async (id) => {
       if ((await readUnlessTruncated(catalogue, prefix + id)) === undefined) truncated.push(id);
     });
     const deleted = await deleteSnapshots(catalogue, truncated, { deleting: catalogue.deleting });

@@ -2,6 +2,7 @@ import { isRelightError } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import type { Snapshot } from "../snapshots/snapshot.ts";
+import { smallRequestConcurrency } from "../store/store.ts";
 
 /** Receives the outcome of each write, in any order. */
 export interface WriteListener {
@@ -10,12 +11,10 @@ export interface WriteListener {
   readonly onExists?: (snapshot: Snapshot) => void;
 }
 
-/** A kill leaves at most this many snapshots without a receipt. */
-const concurrency = 32;
-
 /**
  * Writes snapshots concurrently, each followed by its receipt. Their packs must be durable. Throws the store's first
  * error, but only once no write is in flight: the caller then ends the note that protects the packs from prunes.
+ * A kill leaves at most `smallRequestConcurrency` snapshots without a receipt.
  */
 export async function writeSnapshots(
   catalogue: Catalogue,
@@ -27,7 +26,7 @@ export async function writeSnapshots(
     .sort()
     .at(-1);
   const errors: unknown[] = [];
-  await inParallel(snapshots, concurrency, async (snapshot) => {
+  await inParallel(snapshots, smallRequestConcurrency, async (snapshot) => {
     if (errors.length > 0) return;
     try {
       await catalogue.writeSnapshot(snapshot);

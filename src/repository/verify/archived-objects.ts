@@ -5,10 +5,8 @@ import { packPrefix } from "../packs/pack-writer.ts";
 import { packIdOf } from "../packs/trimmed-pack.ts";
 import { listOwn } from "../store/object-names.ts";
 import { withinSite } from "../store/site-folder.ts";
-import type { ArchiveState, Store, StoredObject } from "../store/store.ts";
+import { type ArchiveState, type Store, type StoredObject, smallRequestConcurrency } from "../store/store.ts";
 import { type OriginalObject, withOriginals } from "../store/versions.ts";
-
-const concurrency = 16;
 
 /** Lists the repository's objects as Relight wrote them. A user who may not list versions gets the newest ones. */
 export async function listOriginals(store: Store, prefix: string): Promise<readonly OriginalObject[]> {
@@ -24,7 +22,7 @@ export async function archiveStates(
 ): Promise<ReadonlyMap<StoredObject, ArchiveState>> {
   const states = new Map<StoredObject, ArchiveState>();
   const listed = objects.filter(({ archiveTier }) => archiveTier !== undefined);
-  await inParallel(listed, concurrency, async (object) => {
+  await inParallel(listed, smallRequestConcurrency, async (object) => {
     signal?.throwIfAborted();
     // It may have been deleted since it was listed.
     const state = await archive?.stateOf(object).catch(ignoring("OBJECT_MISSING"));
@@ -68,7 +66,7 @@ export async function thawObjects(
     [...states.keys()].filter((one) => states.get(one) === wanted);
   const archived = inState("archived");
   let done = 0;
-  await inParallel(dryRun ? [] : archived, concurrency, async (object) => {
+  await inParallel(dryRun ? [] : archived, smallRequestConcurrency, async (object) => {
     signal?.throwIfAborted();
     await store.archive?.thaw(object, days).catch(ignoring("OBJECT_MISSING"));
     onProgress?.(++done, archived.length);
