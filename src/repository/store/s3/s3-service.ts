@@ -1,4 +1,3 @@
-import type { S3Client } from "@aws-sdk/client-s3";
 import type { BucketRules } from "../bucket-rules.ts";
 import {
   type ArchivedObject,
@@ -30,6 +29,7 @@ import { listObjects, listVersions } from "./s3-listings.ts";
 import { lockObject, lockRule, signsOfLocks } from "./s3-locks.ts";
 import { getObject, headObject } from "./s3-reads.ts";
 import { readRules } from "./s3-rules.ts";
+import { sendUntil } from "./s3-signals.ts";
 import type { S3Writer } from "./s3-writer.ts";
 
 /** A bucket, and what its answers have shown so far. It outlives the clients. */
@@ -160,8 +160,12 @@ export class S3Service implements RemoteService {
 
   #call(abortSignal: AbortSignal): S3Call {
     const { sdk, client } = this.#opened;
-    const send = (command: Parameters<S3Client["send"]>[0]): Promise<unknown> => client.send(command, { abortSignal });
-    return { sdk, send: send as S3Client["send"], Bucket: this.#bucket.name, aheadMs: client.config.systemClockOffset };
+    return {
+      sdk,
+      send: sendUntil(client, abortSignal),
+      Bucket: this.#bucket.name,
+      aheadMs: client.config.systemClockOffset,
+    };
   }
 }
 
