@@ -22,6 +22,20 @@ function listing(objects: readonly StoredObject[], pageNames: number): { paged: 
 
 describe("a store that lists in pages", () => {
   const day = 86_400_000;
+
+  it("finds the ends with work that is linear in the size of a page", async () => {
+    let looks = 0;
+    const counted = (name: string): StoredObject => ({
+      ...objectOf(name),
+      get name() {
+        looks++;
+        return name;
+      },
+    });
+    await listing(series(1_100, 300_000, 0).sort().map(counted), 1_000).paged.ends("s/", 16);
+    assert.ok(looks < 50_000, `${looks} looks at names`);
+  });
+
   const histories: Readonly<Record<string, readonly [dated: readonly string[], maxRequests: number]>> = {
     none: [[], 2],
     few: [series(5, day, 0), 2],

@@ -46,7 +46,8 @@ export class PagedListing {
       if (this.#known.delete(key) && isFresh) return await this.ends(prefix, count);
       end = await this.#search(prefix, start, count);
     }
-    const first = start.objects.filter(({ name }) => name <= (dated(start.objects)[count - 1]?.name ?? name));
+    const lastOfFirst = dated(start.objects)[count - 1]?.name;
+    const first = start.objects.filter(({ name }) => name <= (lastOfFirst ?? name));
     const after = dated(end)
       .slice(-2 * count)[0]
       ?.name.slice(0, -1);
