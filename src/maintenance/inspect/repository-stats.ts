@@ -49,16 +49,15 @@ export interface RepositoryStats {
 
 /** Counts what is in a repository. Needs no key for messages. Throws what reading the catalogue throws. */
 export async function repositoryStats(repository: Repository, signal?: AbortSignal): Promise<RepositoryStats> {
-  const names = await repository.snapshots();
-  const lastTime = names.at(-1)?.time.getTime() ?? 0;
+  const lastTime = (await repository.snapshots({ newest: true })).at(-1)?.time.getTime() ?? 0;
+  const setAside = new Set((await repository.setAsideSnapshots()).map(({ id }) => id));
   const streams = new ByStream(() => ({ size: new StreamSizeCounter(lastTime), records: new RecordUses() }));
   const added = { day: 0, week: 0, month: 0 };
-  const positions = new Map(names.map(({ id }, position) => [id, position]));
+  const snapshots: string[] = [];
   const onSnapshot = ({ id, streams: entries, addedBytes, finished }: Snapshot): void => {
     signal?.throwIfAborted();
-    const position = positions.get(id);
-    // It is set aside, or newer than the listing.
-    if (position === undefined) return;
+    if (setAside.has(id)) return;
+    const position = snapshots.push(id);
     const days = (lastTime - Date.parse(finished)) / dayMs;
     if (days < 1) added.day += addedBytes;
     if (days < 7) added.week += addedBytes;
@@ -117,7 +116,7 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
   const spareBytes = total(spare);
   const log = await logExtent(repository.store);
   return {
-    snapshots: names.map(({ id }) => id),
+    snapshots,
     streams: counted.sort((a, b) => b.totalBytes - a.totalBytes),
     fullBytes,
     bytes: total(counted),

@@ -4,7 +4,7 @@ import { unlessUnreadable } from "../snapshots/latest-entries.ts";
 import {
   findAbsences,
   hasSuccessor,
-  listExpectedIds,
+  listUnmatchedIds,
   listWithoutReceipt,
   snapshotPrefix,
   type WithId,
@@ -40,13 +40,8 @@ export interface Orphans {
 
 /** Compares all receipts of a site with its snapshots. Throws the store's errors. */
 export async function findMissingSnapshots(site: Catalogue): Promise<Orphans> {
-  const expected = await listExpectedIds(site);
-  if (expected.length === 0) return { missing: [], spent: [] };
-  const present = new Set((await site.withSetAside.snapshots()).map(({ id }) => id));
-  return await confirmMissing(
-    site,
-    expected.filter((id) => !present.has(id)),
-  );
+  // A snapshot that is written between the two listings is only a suspect, which `confirmMissing` then finds.
+  return await confirmMissing(site, await listUnmatchedIds(site));
 }
 
 /** Which of these snapshots are missing by now. It makes no request without ids. Throws the store's errors. */

@@ -49,6 +49,14 @@ export async function listExpectedIds(site: Site, { newest = false } = {}): Prom
   return receipts.map((receipt) => withId(receipt).id);
 }
 
+/** The ids of the snapshots that must exist, and did not a moment ago. A directory is spared a `stat` of all other receipts. */
+export async function listUnmatchedIds(site: Site): Promise<readonly string[]> {
+  const matched = new Set((await listSnapshots(site)).map(({ id }) => receiptPrefix + id));
+  const isMatched = (name: string): boolean => matched.has(name);
+  const receipts = await listOwn(site.withSetAside.store, receiptPrefix, undefined, isMatched).catch(unlessWithheld);
+  return withoutWithdrawn(receipts ?? []).flatMap((receipt) => (isMatched(receipt.name) ? [] : withId(receipt).id));
+}
+
 /** What has become of some snapshots that may be absent. */
 export interface Absences {
   readonly absent: ReadonlySet<string>;

@@ -38,8 +38,9 @@ export async function listOwn(
   store: Pick<Store, "list">,
   prefix: string,
   after?: string,
+  isKnown?: (name: string) => boolean,
 ): Promise<readonly StoredObject[]> {
-  return (await store.list(prefix, after)).filter(isOwn);
+  return (await store.list(prefix, after, isKnown)).filter(isOwn);
 }
 
 const isOwn = ({ name }: StoredObject): boolean => ownNames.test(name);
