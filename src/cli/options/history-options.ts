@@ -6,6 +6,7 @@ import { currentDate } from "../../system/context.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 import { wildcardMatcher } from "../../text/wildcard.ts";
+import { dayMs } from "../../time/duration.ts";
 import { shownNames } from "../output/shown-names.ts";
 import type { RepositoryFlags } from "./repository-options.ts";
 
@@ -21,8 +22,16 @@ export const streamFilterHelp = "only show this stream: NAME, ACCOUNT/NAME or a 
 export function checkPeriod({ since, until }: HistoryFlags): void {
   if (!since || since < (until ?? currentDate())) return;
   throw new RelightError("USAGE", `${Flag.since} must be before ${until ? Flag.until : "the current time"}`, {
-    hint: `For the last 30 days, pass ${Flag.since} 30d.`,
+    hint: periodHint(since, until),
   });
+}
+
+function periodHint(since: Date, until: Date | undefined): string {
+  if (!until) return `For the last 30 days, pass ${Flag.since} 30d.`;
+  if (since > until) return `Swap the values of ${Flag.since} and ${Flag.until}.`;
+  const start = Math.floor(since.getTime() / dayMs) * dayMs;
+  const [day, nextDay] = [start, start + dayMs].map((ms) => new Date(ms).toISOString().slice(0, "YYYY-MM-DD".length));
+  return `A date means 00:00 UTC. For the whole day, pass ${Flag.since} ${day} ${Flag.until} ${nextDay}`;
 }
 
 /**
