@@ -41,7 +41,10 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
         return plan.warnings.join();
       };
       for (const source of [...sources, ...(await backUp(origin))]) {
-        assert.match(await warningsOn(target, source), /up to 3,000,00\d bytes.*max_payload of 1,048,576/);
+        assert.match(
+          await warningsOn(target, source),
+          /^some messages of stream "S" \(up to 3,000,00\d bytes\) (may )?exceed .*max_payload of 1,048,576/,
+        );
         assert.doesNotMatch(await warningsOn(origin, source), /max_payload/);
       }
 

@@ -276,7 +276,8 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     (one) => codedRemarks(ages(one)),
     ({ source }) => checkTtl(source.facts.ttlMessages),
     // Messages that must be republished cause a refusal instead.
-    ({ source, target }) => (source.unpublishable ? [] : oversizedWarnings(source, target.maxPayload)),
+    ({ config, source, target }) =>
+      source.unpublishable ? [] : oversizedWarnings(config.name, source, target.maxPayload),
     ({ consumers }) => consumers,
     ({ config }) => checkCopying(config, "it is restored"),
     ({ config, target, source, outcome }) =>
