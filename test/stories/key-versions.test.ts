@@ -40,7 +40,7 @@ describe("KY-12: an undo with --key and without --at", () => {
     }
     await bucket.put("db.host", "wrong");
     const output = await stage.expect(3, "undo", "conf", "--key", "db.host");
-    assert.match(output, /Relight did not revert key "db.host"/);
+    assert.match(output, /Choose the version of key "db.host" to restore/);
     const commands = output.match(/relight undo .*--revision .*/g) ?? [];
     assert.equal(commands.length, 2, output);
     assert.doesNotMatch(output, /second|wrong/);
@@ -56,7 +56,10 @@ describe("KY-12: an undo with --key and without --at", () => {
     for (const value of ["a", "b"]) await bucket.put("key", value).then(() => sleep(3));
     await bucket.delete("key");
     assert.deepEqual(await restoreEach(stage, "history", "key", () => bucket.values()), ["b", "a"]);
-    assert.match(await stage.expect(0, "undo", "history", "--key", "stable"), /No other values/);
+    assert.match(
+      await stage.expect(0, "undo", "history", "--key", "stable"),
+      /1 key unchanged.*Versions of key "stable":.*No other values/s,
+    );
     await bucket.put("new", "value");
     assert.match(await stage.expect(3, "undo", "history", "--key", "new"), /No restorable version/);
     assert.match(await stage.expect(1, "undo", "history", "--key", "typo"), /no key .* matches "typo"/);

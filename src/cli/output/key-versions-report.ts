@@ -57,10 +57,10 @@ function versionsText(name: string, versions: BucketVersions): string {
 function historyLines(name: string, kind: BucketKind, { key, current, earlier, isUnchanged }: KeyHistory): string[] {
   const describe = ({ revision, writtenAt, bytes }: KeyVersion, isDeleted = false): string =>
     `revision ${revision}, ${timeText(writtenAt)}, ${isDeleted ? "deleted" : formatBytes(bytes)}`;
-  const lines = [
-    `Relight did not revert ${entryWord(kind)} "${visibleText(key)}".`,
-    `  Current: ${current ? describe(current, current.isDeleted) : "none"}`,
-  ];
+  const entry = `${entryWord(kind)} "${visibleText(key)}"`;
+  // The plan above may have counted the key as unchanged since the last backup, so this must not read like a failure.
+  const heading = earlier.length > 0 ? `Choose the version of ${entry} to restore:` : `Versions of ${entry}:`;
+  const lines = [heading, `  Current: ${current ? describe(current, current.isDeleted) : "none"}`];
   for (const version of earlier)
     lines.push(`  Earlier: ${describe(version)}`, `    ${restoreCommand(name, key, version.id)}`);
   if (isUnchanged) lines.push("  No other values found in the backups.");
