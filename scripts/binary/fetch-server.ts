@@ -15,7 +15,7 @@ export async function fetchServer(machine: Machine, target: string): Promise<str
     minorOf(defaultServerVersion),
   )) {
     try {
-      await source.fetch(version, target, process.env, isOwn ? undefined : machine, console.error);
+      await source.fetch(version, target, process.env, isOwn ? undefined : machine, { onStep: console.error });
       return version;
     } catch (error) {
       failures.push(`\n  - ${source.title}, ${version}: ${(error as Error).message}`);

@@ -86,6 +86,7 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
       version: serverVersion,
       size,
       secret,
+      signal: options.signal,
       onStep: (text) => onEvent?.({ kind: "preparing", text }),
       node: (name) => (keep ? { storeDirectory: join(directory, "stores", name) } : {}),
     }),

@@ -147,7 +147,7 @@ export async function prepareRestoreDrill(
   const { onEvent } = options;
   const directory = tmpdir();
   const room = await findDrillSpace(directory, options.maxBytes);
-  const found = await findDrillServer(newestServer(streams), options.serverVersion, (text) =>
+  const found = await findDrillServer(options, newestServer(streams), options.serverVersion, (text) =>
     onEvent?.({ kind: "preparing", text }),
   );
   throwIfCancelled(options);
@@ -318,19 +318,22 @@ async function openDrillSession(
 
 /**
  * Finds the server that the backup came from, or else another patch of it, or else the one that came with Relight.
- * `wanted`: this one instead. Throws USAGE, SERVER_NOT_FOUND.
+ * `wanted`: this one instead. Throws USAGE, SERVER_NOT_FOUND, CANCELLED.
  */
 async function findDrillServer(
+  { signal }: Context,
   backedUpFrom: string | undefined,
   wanted: string | undefined,
   onStep: (text: string) => void,
 ): Promise<FoundServer> {
   const from = backedUpFrom === undefined ? undefined : parseServerVersion(backedUpFrom);
-  if (wanted !== undefined || from === undefined) return await findServer({ version: wanted, onStep });
+  if (wanted !== undefined || from === undefined) return await findServer({ version: wanted, onStep, signal });
   const minor = `${from.major}.${from.minor}`;
-  const exact = await findServer({ version: `${minor}.${from.patch}`, onStep }).catch(ignoring("SERVER_NOT_FOUND"));
+  const exact = await findServer({ version: `${minor}.${from.patch}`, onStep, signal }).catch(
+    ignoring("SERVER_NOT_FOUND"),
+  );
   try {
-    return exact ?? (await findServer({ version: minor, onStep }));
+    return exact ?? (await findServer({ version: minor, onStep, signal }));
   } catch (error) {
     const bundled = isRelightError(error, "SERVER_NOT_FOUND") && (await findBundledServer());
     if (!bundled) throw error;

@@ -29,7 +29,7 @@ describe("go install", () => {
       const target = join(scratch, "fetched");
       const env = { PATH: `${join(scratch, "bin")}:/usr/bin:/bin`, GOBIN: "/nowhere" };
       const steps: string[] = [];
-      await goSource.fetch("2.9.25", target, env, undefined, (text) => steps.push(text));
+      await goSource.fetch("2.9.25", target, env, undefined, { onStep: (text) => steps.push(text) });
       assert.match(steps[0] ?? "", /^building nats-server 2\.9\.25 from source with Go/);
       assert.equal(await serverVersionOf(target), "2.9.25");
     }));
@@ -54,7 +54,12 @@ describe("go install", () => {
           monotonic: () => time,
         });
         ticks.shift()?.();
-        await runGo(["install"], scratch, { PATH: `${join(scratch, "bin")}:/usr/bin:/bin` }, progress.take);
+        await runGo(
+          ["install"],
+          scratch,
+          { PATH: `${join(scratch, "bin")}:/usr/bin:/bin` },
+          { onStderrLine: progress.take },
+        );
         ticks.shift()?.();
       }
       assert.deepEqual(reports, [

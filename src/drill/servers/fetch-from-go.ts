@@ -11,12 +11,13 @@ export const goSource: ServerSource = {
   isBuild: true,
   // Later ones need Go 1.27, and not every Go may fetch a newer one.
   lastPatches: { "2.15": "2.15.3" },
-  fetch: async (version, target, env, other, onStep = () => {}) => {
+  fetch: async (version, target, env, other, { onStep = () => {}, signal } = {}) => {
     if (other) throw new Error("cross-compiling is not supported");
     await findGo(env);
     onStep(`building nats-server ${version} from source with Go (can take a few minutes)`);
     using progress = new BuildProgress((text) => onStep(`building nats-server ${version}: ${text}`));
-    await goInstall(`github.com/nats-io/nats-server/v2@v${version}`, binaryName, target, env, progress.take);
+    const options = { signal, onStderrLine: progress.take };
+    await goInstall(`github.com/nats-io/nats-server/v2@v${version}`, binaryName, target, env, options);
   },
 };
 
@@ -54,7 +55,7 @@ export class BuildProgress implements Disposable {
   }
 }
 
-type OnLine = RunOptions["onStderrLine"];
+type GoOptions = Pick<RunOptions, "onStderrLine" | "signal">;
 
 let lastBuild: Promise<unknown> = Promise.resolve();
 
@@ -67,16 +68,16 @@ export function goInstall(
   name: string,
   target: string,
   env: NodeJS.ProcessEnv,
-  onLine?: OnLine,
+  options: GoOptions = {},
 ): Promise<void> {
-  const built = lastBuild.then(() => build(pkg, name, target, env, onLine));
+  const built = lastBuild.then(() => build(pkg, name, target, env, options));
   lastBuild = built.catch(() => {});
   return built;
 }
 
-function build(pkg: string, name: string, target: string, env: NodeJS.ProcessEnv, onLine: OnLine): Promise<void> {
+function build(pkg: string, name: string, target: string, env: NodeJS.ProcessEnv, options: GoOptions): Promise<void> {
   return inScratch(async (directory) => {
-    await runGo(["install", "-v", pkg], directory, { ...env, GOBIN: directory }, onLine);
+    await runGo(["install", "-v", pkg], directory, { ...env, GOBIN: directory }, options);
     await writeFile(target, await readFile(join(directory, name)), { mode: 0o755 });
   });
 }
@@ -86,16 +87,18 @@ export function runGo(
   args: readonly string[],
   cwd: string,
   env: NodeJS.ProcessEnv,
-  onStderrLine?: OnLine,
+  options: GoOptions = {},
 ): Promise<string> {
   return inScratch(async (directory) => {
     const settings: NodeJS.ProcessEnv = {
       ...env,
+      // A killed build does not remove its work files.
+      TMPDIR: directory,
       // Without a home directory Go builds in the temporary one, which must stay removable.
       HOME: env.HOME || directory,
       GOFLAGS: env.HOME ? env.GOFLAGS : `${env.GOFLAGS ?? ""} -modcacherw`.trim(),
     };
-    return await runProgram(await findGo(env), args, { timeoutMs: 1_800_000, env: settings, cwd, onStderrLine });
+    return await runProgram(await findGo(env), args, { ...options, timeoutMs: 1_800_000, env: settings, cwd });
   });
 }
 

@@ -14,18 +14,18 @@ const processors: Readonly<Record<string, string>> = { x64: "amd64", arm: "arm7"
 export const releaseSource: ServerSource = {
   name: "release",
   title: "the official release archive",
-  fetch: async (version, target, env, other) => {
+  fetch: async (version, target, env, other, { signal } = {}) => {
     const base = `${(env.RELIGHT_RELEASES_URL || officialReleases).replace(/\/+$/, "")}/v${version}`;
     const file = releaseArchive(version, other?.platform, other?.arch);
     // The small file comes first, so that a missing network is noticed soon.
-    const sums = await download(`${base}/SHA256SUMS`, 10_000);
+    const sums = await download(`${base}/SHA256SUMS`, 10_000, signal);
     const expected = sums
       .toString("utf8")
       .split("\n")
       .map((line) => line.trim().split(/\s+\*?/))
       .find(([, name]) => name === file)?.[0];
     if (!expected) throw new Error(`${base}/SHA256SUMS does not list ${file}`);
-    const archive = await download(`${base}/${file}`, 600_000);
+    const archive = await download(`${base}/${file}`, 600_000, signal);
     const actual = createHash("sha256").update(archive).digest("hex");
     if (actual !== expected.toLowerCase()) {
       throw new Error(`checksum mismatch for ${base}/${file}: expected ${expected}, got ${actual}`);
@@ -56,9 +56,10 @@ export async function unpackRelease(archive: Buffer, file: string, env: NodeJS.P
   });
 }
 
-async function download(url: string, timeoutMs: number): Promise<Buffer> {
+async function download(url: string, timeoutMs: number, signal?: AbortSignal): Promise<Buffer> {
   try {
-    const response = await fetch(url, { signal: timeoutSignal({}, timeoutMs) });
+    const timeout = timeoutSignal({}, timeoutMs);
+    const response = await fetch(url, { signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
     if (response.ok) return Buffer.from(await response.arrayBuffer());
     throw new Error(`HTTP ${response.status}`);
   } catch (error) {

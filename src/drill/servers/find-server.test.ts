@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { readdir, readFile, rm, stat, truncate } from "node:fs/promises";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
@@ -11,9 +12,10 @@ import { serveFiles } from "../../../test/support/file-server.ts";
 import { onlyPrograms, versionTeller, writeProgram } from "../../../test/support/stand-in-program.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { isRelightError, type RelightError } from "../../errors.ts";
+import { goSource } from "./fetch-from-go.ts";
 import { pypiSource } from "./fetch-from-pypi.ts";
-import { releaseArchive } from "./fetch-from-release.ts";
-import { type FoundServer, findServer, serverSources } from "./find-server.ts";
+import { releaseArchive, releaseSource } from "./fetch-from-release.ts";
+import { type FindServerOptions, type FoundServer, findServer, serverSources } from "./find-server.ts";
 import { binaryName, runProgram, type ServerSource } from "./run-program.ts";
 
 /** A source that records its calls and returns a program that prints this version. */
@@ -290,4 +292,53 @@ describe("findServer", () => {
       assert.ok((await stat(path)).size > 0);
       assert.match((await readdir(join(path, ".."))).sort().join(), /^nats-server,official-\w+$/);
     }));
+});
+
+describe("a cancelled search", () => {
+  /** Cancels once something has connected to the port, and waits until that connection has ended. */
+  async function cancelAtConnection(scratch: string, prepare: (port: number) => Promise<FindServerOptions>) {
+    await using listener = createServer().listen(0, "127.0.0.1");
+    await once(listener, "listening");
+    const options = await prepare((listener.address() as AddressInfo).port);
+    const next = source("2.9.25");
+    const cancel = new AbortController();
+    const search = findServer({
+      version: "2.9.25",
+      env: { ...bare(scratch), ...options.env },
+      sources: [...(options.sources ?? []), next],
+      signal: cancel.signal,
+    });
+    const [socket] = (await once(listener, "connection")) as [Socket];
+    await once(socket, "data");
+    const closed = new Promise((resolve) => socket.on("error", () => {}).on("close", resolve));
+    cancel.abort();
+    await assert.rejects(search, { code: "CANCELLED" });
+    await closed;
+    assert.deepEqual(next.asked, []);
+  }
+
+  for (const [program, from] of [
+    ["go", goSource],
+    ["python3", pypiSource],
+  ] as const) {
+    it(`stops ${program} and its child processes`, () =>
+      inTemporaryDirectory((scratch) =>
+        cancelAtConnection(scratch, async (port) => {
+          const child = `"${process.execPath}" -e 'net.connect(${port}, "127.0.0.1").resume().write("x")'`;
+          await writeProgram(
+            join(scratch, "bin", program),
+            `#!/bin/sh\n[ "$1" = version ] && exit\n${child} &\nwait\n`,
+          );
+          return { sources: [from], env: { PATH: join(scratch, "bin") } };
+        }),
+      ));
+  }
+
+  it("stops a download", () =>
+    inTemporaryDirectory((scratch) =>
+      cancelAtConnection(scratch, async (port) => ({
+        sources: [releaseSource],
+        env: { RELIGHT_RELEASES_URL: `http://127.0.0.1:${port}` },
+      })),
+    ));
 });

@@ -26,6 +26,8 @@ export interface LocalClusterOptions
   readonly node?: ((name: string) => NodeOptions) | undefined;
   /** Default: nodes connect directly to each other. */
   readonly wiring?: RouteWiring | undefined;
+  /** Cancels the download or build of the server. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Connects nodes through something else, such as proxies that can be cut. */
@@ -72,8 +74,8 @@ export class LocalCluster implements AsyncDisposable {
 
   /** Throws SERVER_NOT_FOUND, and SERVER_START_FAILED with the reason or the log of the node that failed. */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
-    const { size = 3, name = "relight", binary, version, onStep } = options;
-    const path = binary ?? (await findServer({ version, onStep })).path;
+    const { size = 3, name = "relight", binary, version, onStep, signal } = options;
+    const path = binary ?? (await findServer({ version, onStep, signal })).path;
     for (let attempt = 1; ; attempt++) {
       const cluster = new LocalCluster(name, path, options);
       try {
@@ -101,7 +103,7 @@ export class LocalCluster implements AsyncDisposable {
   }
 
   async #startNode(name: string): Promise<LocalServer> {
-    const { size: _size, name: _name, node, wiring, onStep: _onStep, ...shared } = this.#options;
+    const { size: _size, name: _name, node, wiring, onStep: _onStep, signal, ...shared } = this.#options;
     const port = this.#routePorts.get(name) ?? 0;
     const { version, ...own } = node?.(name) ?? {};
     const routes = wiring
@@ -110,7 +112,7 @@ export class LocalCluster implements AsyncDisposable {
     return await LocalServer.start({
       ...shared,
       ...own,
-      binary: version === undefined ? this.#binary : (await findServer({ version })).path,
+      binary: version === undefined ? this.#binary : (await findServer({ version, signal })).path,
       name,
       cluster: { name: this.name, port, routes, unadvertised: wiring !== undefined },
       monitor: true,

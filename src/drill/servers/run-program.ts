@@ -1,12 +1,14 @@
-import { execFile } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
+import { addAbortListener, once } from "node:events";
 import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { systemClock } from "../../system/clock.ts";
+import { type Context, throwIfCancelled } from "../../system/context.ts";
 import { retry } from "../../system/until.ts";
 
-export interface RunOptions {
+export interface RunOptions extends Pick<Context, "signal"> {
   readonly timeoutMs: number;
   readonly env?: NodeJS.ProcessEnv;
   readonly cwd?: string;
@@ -14,25 +16,52 @@ export interface RunOptions {
   readonly onStderrLine?: ((line: string) => void) | undefined;
 }
 
-/** Runs a program with a time limit. Resolves with its stdout; rejects with the last lines of its stderr. */
-export function runProgram(program: string, args: readonly string[], options: RunOptions): Promise<string> {
-  const { timeoutMs, env = process.env, cwd, onStderrLine } = options;
-  return new Promise((resolve, reject) => {
-    const child = execFile(
-      program,
-      [...args],
-      { timeout: timeoutMs, killSignal: "SIGKILL", maxBuffer: 64 * 2 ** 20, env, cwd },
-      (error, stdout, stderr) => {
-        if (!error) return resolve(stdout);
-        if (error.code === "ENOENT") return reject(new Error(`${program} is not installed`, { cause: error }));
-        if (error.killed)
-          return reject(new Error(`${program} timed out after ${timeoutMs / 1000} s`, { cause: error }));
-        const lastLines = stderr.trim().split("\n").slice(-2).join(" ");
-        reject(new Error(lastLines || error.message, { cause: error }));
-      },
-    );
-    if (onStderrLine && child.stderr) createInterface(child.stderr).on("line", onStderrLine);
-  });
+/**
+ * Runs a program with a time limit. Resolves with its stdout; rejects with the last lines of its stderr, and with
+ * CANCELLED once a cancelled program has ended.
+ */
+export async function runProgram(program: string, args: readonly string[], options: RunOptions): Promise<string> {
+  const { timeoutMs, env = process.env, cwd, onStderrLine, signal } = options;
+  throwIfCancelled(options);
+  // Killing `go` alone would leave its compilers running. Ctrl-C does not reach another process group, so only a program
+  // with a signal gets one.
+  const hasGroup = signal !== undefined && process.platform !== "win32";
+  const child = spawn(program, args, { env, cwd, detached: hasGroup, stdio: ["ignore", "pipe", "pipe"] });
+  const output = { stdout: "", stderr: "" };
+  for (const name of ["stdout", "stderr"] as const)
+    child[name].setEncoding("utf8").on("data", (text: string) => {
+      output[name] += text;
+    });
+  if (onStderrLine) createInterface(child.stderr).on("line", onStderrLine);
+  let wasKilled = false;
+  const kill = (): void => {
+    wasKilled = true;
+    if (hasGroup) killGroup(child);
+    else child.kill("SIGKILL");
+    // A surviving descendant would keep the pipes open.
+    child.stdout.destroy();
+    child.stderr.destroy();
+  };
+  const stopTimer = systemClock.after(timeoutMs, kill);
+  using _listener = signal && addAbortListener(signal, kill);
+  const [code, killedBy] = await once(child, "close")
+    .catch((cause: NodeJS.ErrnoException) => {
+      throw cause.code === "ENOENT" ? new Error(`${program} is not installed`, { cause }) : cause;
+    })
+    .finally(stopTimer);
+  throwIfCancelled(options);
+  if (wasKilled) throw new Error(`${program} timed out after ${timeoutMs / 1000} s`);
+  if (code === 0) return output.stdout;
+  const lastLines = output.stderr.trim().split("\n").slice(-2).join(" ");
+  throw new Error(lastLines || `${[program, ...args].join(" ")} failed (${killedBy ?? `exit code ${code}`})`);
+}
+
+function killGroup({ pid }: ChildProcess): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, "SIGKILL");
+  } catch {
+    // All of its processes have already ended.
+  }
 }
 
 /** What each binary has answered, and which file it was then. */
@@ -64,8 +93,11 @@ async function askVersion(path: string): Promise<string> {
 }
 
 /** A new binary is busy while a process that was forked during its creation has it open. */
-const isBusy = (error: unknown): boolean =>
-  (((error as Error).cause ?? error) as NodeJS.ErrnoException).code === "ETXTBSY";
+const isBusy = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === "ETXTBSY";
+
+export interface FetchContext extends Pick<Context, "signal"> {
+  readonly onStep?: ((text: string) => void) | undefined;
+}
 
 /** A place to download a server of an exact version from. */
 export interface ServerSource {
@@ -84,7 +116,7 @@ export interface ServerSource {
     target: string,
     env: NodeJS.ProcessEnv,
     other?: Machine,
-    onStep?: (text: string) => void,
+    context?: FetchContext,
   ): Promise<void>;
 }
 
@@ -103,7 +135,7 @@ export async function inScratch<Result>(work: (directory: string) => Promise<Res
   try {
     return await work(directory);
   } finally {
-    // A build that was stopped by its time limit can still be writing.
+    // A build that was killed can still be writing.
     await rm(directory, { recursive: true, force: true, maxRetries: 5 });
   }
 }
