@@ -4,6 +4,7 @@ import { deliveryCount, deliveryNeed, deliveryPending, scanDeliveries } from "./
 import { buildEntries, entryRows } from "./entry-build";
 import { entryCount, entryNeed, entryStop, scanEntries } from "./entry-scan";
 import { highwayHash, highwayKey } from "./highwayhash";
+import { escapeInit, escapeJson, escapeStop } from "./json-escape";
 import { buildRecords, buildRows, buildSkipped, buildStop } from "./record-build";
 import { recordCount, recordNeed, recordStop, scanRecords } from "./record-scan";
 import { s2DecodeBlock, s2Init } from "./s2-decode";
@@ -12,13 +13,14 @@ import { countedRows, countRoom, countSubjects, moveSubjects } from "./subject-c
 
 export {
   buildEntries, buildRecords, buildSkipped, countSubjects, crc32c, highwayKey, moveSubjects, s2DecodeBlock, s2EncodeBlock,
-  scanDeliveries, scanEntries, scanRecords,
+  escapeJson, scanDeliveries, scanEntries, scanRecords,
 };
 
 /** Fills the tables. Must be called once before anything else. */
 export function init(): void {
   s2Init();
   crcInit();
+  escapeInit();
 }
 /** Start of the caller's memory. */
 export function heapBase(): usize { return __heap_base; }
@@ -40,6 +42,8 @@ export function deliveriesPending(): f64 { return deliveryPending; }
 export function builtEntries(): i32 { return entryRows; }
 export function builtRows(): i32 { return buildRows; }
 export function buildStopped(): i32 { return buildStop; }
+
+export function escapeStopped(): usize { return escapeStop; }
 
 // Results of the last count.
 export function subjectsCounted(): i32 { return countedRows; }

@@ -1,6 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import type { ArchivedMessage } from "../archive/read/message-source.ts";
 import { isoTime } from "../formats/directory/archive-facts.ts";
+import { Kernels, slackBytes } from "../formats/kernels/kernels.ts";
 import { visibleJson } from "../text/visible-text.ts";
 import { type ContextJson, headersJson } from "./message-json.ts";
 
@@ -18,10 +19,7 @@ function escapeFor(code: number): string {
 /** By UTF-16 code, filled on first use. */
 const escapes: (string | undefined)[] = new Array(0x10000);
 
-/**
- * For each byte that becomes one or two bytes of JSON: those in the low 16 bits, and their number above. Else 0.
- * With this table a quote costs no branch, which the CPU would mispredict many times in every JSON payload.
- */
+/** For each byte that becomes one or two bytes of JSON: those in the low 16 bits, and their number above. Else 0. */
 const shortForms = Int32Array.from({ length: 256 }, (_, byte) => {
   const form = escapeFor(byte) || String.fromCharCode(byte);
   if (byte >= 0x80 || form.length > 2) return 0;
@@ -31,12 +29,15 @@ const shortForms = Int32Array.from({ length: 256 }, (_, byte) => {
 /**
  * Serialises messages as JSON lines, byte for byte as `visibleJson({ ...fields, ...messageJson(message, base64) })`.
  * It escapes payloads from bytes to bytes. Decoding them, building an object and encoding its JSON took most of the
- * time of an export.
+ * time of an export. Each instance has a WebAssembly memory, so reuse it for all streams.
  */
 export class MessageJsonLines {
   readonly #base64: boolean;
-  #buffer = Buffer.allocUnsafe(0);
-  #view = new DataView(new ArrayBuffer(0));
+  readonly #kernels = Kernels.create();
+  readonly #formsAt = this.#kernels.allocate(shortForms.byteLength);
+  #bufferAt = this.#kernels.allocate(0);
+  /** A view of the kernels' memory. */
+  #buffer: Buffer = Buffer.alloc(0);
   #length = 0;
   #fields: ContextJson | undefined;
   /** The line up to the value of `seq`. */
@@ -46,6 +47,7 @@ export class MessageJsonLines {
 
   constructor(base64 = false) {
     this.#base64 = base64;
+    for (const [byte, form] of shortForms.entries()) this.#kernels.view.setInt32(this.#formsAt + 4 * byte, form, true);
   }
 
   /** The number of bytes since the last `take`. */
@@ -60,14 +62,14 @@ export class MessageJsonLines {
     // The punctuation around a header takes less than two escapes.
     for (const { name, value } of headers) textLength += name.length + value.length + 2;
     const variableBytes = maxExpansion * (textLength + payload.length);
-    this.#reserve(this.#start.length + variableBytes + 128);
+    this.#reserve(this.#start.length + variableBytes + 128 + slackBytes + payload.length);
     const buffer = this.#buffer;
     let at = writeBytes(buffer, this.#length, this.#start);
     at = writeAscii(buffer, at, String(sequence));
     at = this.#writeTime(at, time);
     at = writeString(buffer, writeAscii(buffer, at, 'Z","subject":'), subject);
     if (headers.length > 0) at = writeHeaders(buffer, writeAscii(buffer, at, ',"headers":'), headers);
-    const textEnd = this.#base64 ? -1 : writeEscaped(buffer, this.#view, writeAscii(buffer, at, ',"data":"'), payload);
+    const textEnd = this.#base64 ? -1 : this.#writeEscaped(writeAscii(buffer, at, ',"data":"'), payload);
     at = textEnd >= 0 ? textEnd : writeBase64(buffer, writeAscii(buffer, at, ',"data_base64":"'), payload);
     this.#length = writeAscii(buffer, at, '"}\n');
   }
@@ -81,10 +83,39 @@ export class MessageJsonLines {
 
   #reserve(bytes: number): void {
     if (this.#length + bytes <= this.#buffer.length) return;
-    const larger = Buffer.allocUnsafe(2 * this.#length + bytes);
-    this.#buffer.copy(larger, 0, 0, this.#length);
-    this.#buffer = larger;
-    this.#view = new DataView(larger.buffer, larger.byteOffset, larger.length);
+    const size = 2 * this.#length + bytes;
+    this.#bufferAt = this.#kernels.enlarge(this.#bufferAt, this.#buffer.length, size);
+    this.#buffer = Buffer.from(this.#kernels.bytes.buffer, this.#bufferAt, size);
+  }
+
+  /** Writes the content of a JSON string and returns its end, or -1 if the payload is not valid UTF-8. */
+  #writeEscaped(start: number, payload: Uint8Array): number {
+    const kernels = this.#kernels;
+    const buffer = this.#buffer;
+    const base = this.#bufferAt;
+    const { length } = payload;
+    // The kernel reads a copy at the end of the buffer, which the output never reaches.
+    const copyAt = base + buffer.length - length;
+    kernels.bytes.set(payload, copyAt);
+    let isValidated = false;
+    let at = start;
+    for (let index = 0; index < length;) {
+      const byte = payload[index] as number;
+      if (shortForms[byte] !== 0) {
+        at = kernels.escapeJson(copyAt + index, copyAt + length, base + at, this.#formsAt) - base;
+        index = kernels.escapeStop - copyAt;
+        continue;
+      }
+      isValidated ||= isUtf8(payload);
+      if (!isValidated) return -1;
+      const size = characterSize(byte);
+      // No character of four bytes is escaped.
+      const escaped = size === 4 ? "" : escapeAt(payload, index, size);
+      if (escaped !== "") at = writeAscii(buffer, at, escaped);
+      else for (let next = 0; next < size; next++) buffer[at++] = payload[index + next] as number;
+      index += size;
+    }
+    return at;
   }
 
   /** Writes the field up to its last digit. Neighbouring messages usually share the second, so its text is cached. */
@@ -152,33 +183,6 @@ function keepsOrder(headers: ArchivedMessage["headers"]): boolean {
 
 function writeBase64(target: Buffer, at: number, payload: Uint8Array): number {
   return at + target.write(payload.toBase64(), at, "latin1");
-}
-
-/** Writes the content of a JSON string and returns its end, or -1 if the payload is not valid UTF-8. */
-function writeEscaped(target: Buffer, view: DataView, start: number, payload: Uint8Array): number {
-  // In the bundle, the module's constant is a variable that V8 would load again for every byte.
-  const forms = shortForms;
-  const { length } = payload;
-  let isValidated = false;
-  let at = start | 0;
-  for (let index = 0; index < length; index++) {
-    for (; index < length; index++) {
-      const form = forms[payload[index] as number] as number;
-      if (form === 0) break;
-      view.setUint16(at, form, true);
-      at = (at + (form >> 16)) | 0;
-    }
-    if (index === length) break;
-    isValidated ||= isUtf8(payload);
-    if (!isValidated) return -1;
-    const size = characterSize(payload[index] as number);
-    // No character of four bytes is escaped.
-    const escaped = size === 4 ? "" : escapeAt(payload, index, size);
-    if (escaped !== "") at = writeAscii(target, at, escaped);
-    else for (let next = 0; next < size; next++) target[at++] = payload[index + next] as number;
-    index += size - 1;
-  }
-  return at;
 }
 
 /** In UTF-8, the leading ones of the first byte count the bytes of a character. */

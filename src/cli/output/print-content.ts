@@ -87,10 +87,13 @@ export class ContentPrinter {
 
 export const printNothingFound = (): void => printMessage("no matching messages found\n");
 
-/** Prints a line for each message, key or object.  */
+/** By `base64`. A WebAssembly instance for each of thousands of streams would exhaust the memory. */
+const sharedLines = new Map<boolean, MessageJsonLines>();
+
+/** Prints a line for each message, key or object. Await each call before the next. */
 export async function printContentJson(listing: Listing, base64 = false): Promise<void> {
   const { fields = {} } = listing;
-  const lines = new MessageJsonLines(base64);
+  const lines = sharedLines.getOrInsertComputed(base64, () => new MessageJsonLines(base64));
   for await (const content of listing.content) {
     if (content.kind === "messages") await printMessagesJson(lines, content.messages, () => fields);
     else await writeEach(entryLines(content.entries, fields));

@@ -10,6 +10,8 @@ interface Exports {
   s2DecodeBlock(src: number, srcEnd: number, dst: number, dstEnd: number): number;
   s2EncodeBlock(src: number, srcEnd: number, dst: number): number;
   crc32c(at: number, length: number, seed: number): number;
+  escapeJson(src: number, end: number, dst: number, forms: number): number;
+  escapeStopped(): number;
   highwayKey(at: number): void;
   highway64(at: number, length: number): bigint;
   scanRecords(from: number, end: number, rows: number, verify: number, ...columns: number[]): number;
@@ -201,6 +203,19 @@ export class Kernels {
   /** Returns the unmasked, unsigned CRC-32C. `seed` is the CRC of the data before. */
   crc32c(at: number, length: number, seed = 0): number {
     return this.#exports.crc32c(at, length, seed) >>> 0;
+  }
+
+  /**
+   * Escapes [src, end) for a JSON string, up to the first byte that has no entry in `forms` (see kernels/json-escape.ts).
+   * Returns the end of the output, which needs its slack.
+   */
+  escapeJson(src: number, end: number, dst: number, forms: number): number {
+    return this.#exports.escapeJson(src, end, dst, forms);
+  }
+
+  /** The first byte that the last {@link escapeJson} did not write. */
+  get escapeStop(): number {
+    return this.#exports.escapeStopped();
   }
 
   /** Sets the key of {@link highway64} and {@link scanRecords}: 32 bytes. */
