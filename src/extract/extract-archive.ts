@@ -6,7 +6,7 @@ import { clockOf, type EventContext } from "../system/context.ts";
 import { executeExtract } from "./execute-extract.ts";
 import { accountFault, globalAccount } from "./extract-checks.ts";
 import { type ExtractPlan, type ExtractPlanOptions, type ExtractSource, extractRefusal } from "./extract-plan.ts";
-import { observeStore } from "./observe-store.ts";
+import { observeStore, type StreamCache } from "./observe-store.ts";
 import { planExtract } from "./plan-extract.ts";
 
 /** Progress of an extraction. */
@@ -22,6 +22,8 @@ export interface ExtractOptions extends EventContext<ExtractEvent>, ExtractPlanO
   /** `store_dir` of a standalone nats-server that is stopped. */
   readonly storeDirectory: string;
   readonly dryRun?: boolean | undefined;
+  /** Shared by the extractions of one run. */
+  readonly streamCache?: StreamCache | undefined;
   /** Notes about the source, for the report. */
   readonly notes?: readonly string[] | undefined;
 }
@@ -62,7 +64,11 @@ export async function extractArchive(given: StoredStream, options: ExtractOption
   const { stored } = opened;
   const account = options.account ?? globalAccount;
   // The plan refuses an unsafe account name, so do not read that path.
-  const store = await observeStore(options.storeDirectory, accountFault(account) ? globalAccount : account);
+  const store = await observeStore(
+    options.storeDirectory,
+    accountFault(account) ? globalAccount : account,
+    options.streamCache,
+  );
   const { facts, expired, config } = await proven(stored, options);
   const created = facts.inside?.created ?? stored.manifest?.created ?? stored.created;
   const self = process.getuid ? { uid: process.getuid() } : undefined;

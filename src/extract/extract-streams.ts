@@ -2,6 +2,7 @@ import type { StoredStream } from "../archive/read-backup.ts";
 import { asRelightError, RelightError } from "../errors.ts";
 import { restoreOrder } from "../restore/plan/schedule.ts";
 import { type ExtractOptions, type ExtractReport, extractArchive } from "./extract-archive.ts";
+import type { StreamCache } from "./observe-store.ts";
 
 export type ExtractedStream = { readonly stream: string } & (
   | { readonly status: "extracted" | "planned"; readonly report: ExtractReport }
@@ -31,12 +32,13 @@ export async function extractStreams(
     const error = options.signal?.aborted ? new RelightError("CANCELLED", "cancelled") : asRelightError(thrown);
     settle({ stream, status: "failed", error });
   };
+  const streamCache: StreamCache = new Map();
   const together = new Map<string, number>();
   const planned: { readonly stored: StoredStream; readonly report: ExtractReport }[] = [];
   for (const stored of streams) {
     if (options.signal?.aborted) break;
     try {
-      const report = await extractArchive(stored, { ...options, dryRun: true });
+      const report = await extractArchive(stored, { ...options, streamCache, dryRun: true });
       together.set(report.stream, report.streamLastSequence);
       planned.push({ stored, report });
     } catch (error) {
@@ -50,7 +52,7 @@ export async function extractStreams(
   for (const { stored, report: planned } of ordered) {
     if (options.signal?.aborted) break;
     try {
-      const report = await extractArchive(stored, { ...options, together });
+      const report = await extractArchive(stored, { ...options, streamCache, together });
       settle({ stream: report.stream, status: report.status, report });
     } catch (error) {
       together.delete(planned.stream);

@@ -7,35 +7,51 @@ import type { StoreState, StoreStream } from "./extract-plan.ts";
 import { findStoreUsers } from "./find-store-users.ts";
 import { jetStreamDirectory, raftDirectory, streamsDirectory } from "./store-layout.ts";
 
+type StreamFiles = StoreStream & Pick<StoreState, "encrypted" | "indexed">;
+
+/**
+ * By path: the streams that one run has already read. Without it, extracting n streams reads n² directories. Only a
+ * running server changes an existing stream, and each observation looks for one.
+ */
+export type StreamCache = Map<string, StreamFiles>;
+
 /** Reads the state of a store directory. Throws FILE_SYSTEM. */
-export async function observeStore(path: string, account: string): Promise<StoreState> {
-  return await observe(path, account).catch(fileSystemFailure(`cannot inspect ${path}`));
+export async function observeStore(path: string, account: string, cache: StreamCache = new Map()): Promise<StoreState> {
+  return await observe(path, account, cache).catch(fileSystemFailure(`cannot inspect ${path}`));
 }
 
-async function observe(path: string, account: string): Promise<StoreState> {
+async function observe(path: string, account: string, cache: StreamCache): Promise<StoreState> {
   const directory = await realpath(path).catch(() => path);
   const names = await namesIn(directory);
   const jetstream = join(directory, jetStreamDirectory);
   const accounts = (await namesIn(jetstream)) ?? [];
   const streams = join(jetstream, account, streamsDirectory);
-  const found: StoreStream[] = [];
-  let encrypted = false;
-  let indexed = false;
+  const found: StreamFiles[] = [];
   for (const name of (await namesIn(streams)) ?? []) {
-    encrypted ||= ((await namesIn(join(streams, name))) ?? []).includes("meta.key");
-    indexed ||= ((await namesIn(join(streams, name, "msgs"))) ?? []).includes("index.db");
-    found.push({ name, subjects: await subjectsOf(join(streams, name, "meta.inf")) });
+    const streamPath = join(streams, name);
+    const stream = cache.get(streamPath) ?? (await readStreamFiles(streamPath, name));
+    cache.set(streamPath, stream);
+    found.push(stream);
   }
   return {
     directory,
     kind: await kindOf(directory, names),
     raft: await raftIn(jetstream, accounts),
     accounts,
-    streams: found,
-    encrypted,
-    indexed,
+    streams: found.map(({ name, subjects }) => ({ name, subjects })),
+    encrypted: found.some(({ encrypted }) => encrypted),
+    indexed: found.some(({ indexed }) => indexed),
     owner: await ownerOf([streams, join(jetstream, account), jetstream, directory]),
     users: await findStoreUsers(directory),
+  };
+}
+
+async function readStreamFiles(path: string, name: string): Promise<StreamFiles> {
+  return {
+    name,
+    encrypted: ((await namesIn(path)) ?? []).includes("meta.key"),
+    indexed: ((await namesIn(join(path, "msgs"))) ?? []).includes("index.db"),
+    subjects: await subjectsOf(join(path, "meta.inf")),
   };
 }
 

@@ -3,7 +3,7 @@ import { mkdir, readdir, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
-import { observeStore } from "./observe-store.ts";
+import { observeStore, type StreamCache } from "./observe-store.ts";
 import { StagedStream } from "./staged-stream.ts";
 
 const streamPath = (store: string): string => join(store, "jetstream", "APP", "streams", "S");
@@ -57,6 +57,17 @@ describe("observeStore", () => {
       for (const file of files) await touch(join(store, file));
       return await observeStore(store, "APP");
     });
+
+  it("reads each stream once in a run, and still finds new ones", () =>
+    inTemporaryDirectory(async (store) => {
+      const cache: StreamCache = new Map();
+      await touch(join(streamPath(store), "meta.inf"));
+      await observeStore(store, "APP", cache);
+      await touch(join(streamPath(store), "meta.key"));
+      await touch(join(dirname(streamPath(store)), "T", "msgs", "index.db"));
+      const { streams, encrypted, indexed } = await observeStore(store, "APP", cache);
+      assert.deepEqual([streams.map(({ name }) => name), encrypted, indexed], [["S", "T"], false, true]);
+    }));
 
   it("lists the streams of the account, including unreadable ones", async () => {
     const files = [
