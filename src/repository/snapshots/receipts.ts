@@ -36,25 +36,35 @@ async function listSnapshots({ withSetAside }: Site, idPrefix = "", after?: stri
 }
 
 /** Includes the withdrawals. A folder that this user may not read counts as empty, because it must stop no command. */
-async function listReceipts({ withSetAside }: Site, idPrefix = "", after?: string): Promise<readonly WithId[]> {
-  const listing = listOwn(withSetAside.store, receiptPrefix + idPrefix, after && receiptPrefix + after);
+async function listReceipts(
+  { withSetAside }: Site,
+  idPrefix = "",
+  after?: string,
+  isKnown?: (name: string) => boolean,
+): Promise<readonly WithId[]> {
+  const listing = listOwn(withSetAside.store, receiptPrefix + idPrefix, after && receiptPrefix + after, isKnown);
   return ((await listing.catch(unlessWithheld)) ?? []).map(withId);
 }
 
-/** The ids of the snapshots that must exist. With `newest`, the cost is constant, and older ids may be left out. */
-export async function listExpectedIds(site: Site, { newest = false } = {}): Promise<readonly string[]> {
-  if (!newest) return withoutWithdrawn(await listReceipts(site)).map((receipt) => withId(receipt).id);
-  const ends = await listOwnEnds(site.withSetAside.store, receiptPrefix).catch(unlessWithheld);
-  const receipts = withoutWithdrawn(ends?.objects ?? []).filter(({ name }) => name >= (ends?.wholeFrom ?? ""));
-  return receipts.map((receipt) => withId(receipt).id);
+/**
+ * The ids of the snapshots that must exist. With `newest`, the cost is constant, and older ids may be left out. A
+ * directory does not `stat` the receipts of the ids in `except`.
+ */
+export async function listExpectedIds(
+  site: Site,
+  { newest = false, except = new Set<string>() } = {},
+): Promise<readonly string[]> {
+  const isExcepted = (name: string): boolean => except.has(name.slice(receiptPrefix.length));
+  const listed = newest
+    ? await listOwnEnds(site.withSetAside.store, receiptPrefix).catch(unlessWithheld)
+    : { objects: await listReceipts(site, "", undefined, isExcepted), wholeFrom: undefined };
+  const receipts = withoutWithdrawn(listed?.objects ?? []).filter(({ name }) => name >= (listed?.wholeFrom ?? ""));
+  return receipts.flatMap((receipt) => (isExcepted(receipt.name) ? [] : withId(receipt).id));
 }
 
-/** The ids of the snapshots that must exist, and did not a moment ago. A directory is spared a `stat` of all other receipts. */
+/** The ids of the snapshots that must exist, and did not a moment ago. */
 export async function listUnmatchedIds(site: Site): Promise<readonly string[]> {
-  const matched = new Set((await listSnapshots(site)).map(({ id }) => receiptPrefix + id));
-  const isMatched = (name: string): boolean => matched.has(name);
-  const receipts = await listOwn(site.withSetAside.store, receiptPrefix, undefined, isMatched).catch(unlessWithheld);
-  return withoutWithdrawn(receipts ?? []).flatMap((receipt) => (isMatched(receipt.name) ? [] : withId(receipt).id));
+  return await listExpectedIds(site, { except: new Set((await listSnapshots(site)).map(({ id }) => id)) });
 }
 
 /** What has become of some snapshots that may be absent. */
