@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import * as fc from "fast-check";
 import { entryBatch, headersOf } from "../../test/support/entry-batch.ts";
@@ -16,6 +17,7 @@ import { isRelightError } from "../errors.ts";
 import { MessageFilter } from "../formats/edit/message-filter.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
+import type { Repository } from "../repository/repository.ts";
 import { storeSegment } from "../repository/snapshots/metadata-piece.ts";
 import { hashSubject } from "../repository/snapshots/object-outline.ts";
 import { type CutSegment, SegmentCutter } from "../repository/snapshots/segment-cutter.ts";
@@ -92,6 +94,12 @@ class ModelStore {
     this.#objects.delete(from);
   }
 
+  /** As nats.js does it: the previous metadata stays. */
+  update(name: string): void {
+    const metadata = this.#objects.get(name);
+    if (metadata?.nuid) this.#describe({ ...metadata, description: "updated" }, "");
+  }
+
   #describe(metadata: Metadata, headers: string): void {
     this.#objects.set(metadata.name, metadata);
     this.#publish({ name: metadataSubject(metadata.name), headers, payload: JSON.stringify(metadata) });
@@ -121,6 +129,7 @@ const anyStep = fc.oneof(
     weight: 1,
     arbitrary: anyName.map((name) => (store: ModelStore) => store.replace({ name, options: { link: {} } })),
   },
+  { weight: 2, arbitrary: anyName.map((name) => (store: ModelStore) => store.update(name)) },
   { weight: 2, arbitrary: fc.tuple(anyName, anyName).map((pair) => (store: ModelStore) => store.rename(...pair)) },
 );
 
@@ -148,7 +157,6 @@ const variants: Readonly<Record<string, (segment: Segment, headerless: ReadonlyS
   },
   "no outline": ({ chunks: _chunks, metadata: _metadata, largest: _largest, rollups: _rollups, ...segment }) => segment,
 };
-const withChunkRuns = ["current", "trimmed piece", "copied piece", "no rollups"];
 
 const anyStore = fc.record({
   steps: fc.array(anyStep, { minLength: 10, maxLength: 70, size: "max" }),
@@ -166,9 +174,7 @@ const kernels = Kernels.create();
 async function backUp({ steps, cuts, listings, damage, pick }: StoreSketch) {
   const model = new ModelStore();
   for (const step of steps) step(model);
-  // Without chunk runs only the total is checked, in which an orphan can make up for a lost chunk.
-  const hasOrphans =
-    damage === "unfinished uploads" || (damage === "both" && listings.every((name) => withChunkRuns.includes(name)));
+  const hasOrphans = damage === "unfinished uploads" || damage === "both";
   if (!hasOrphans) model.finishUploads();
   if (damage === "lost message" || damage === "both") model.removed.add(1 + (pick % model.messages.length));
   const present = model.messages.filter(({ sequence }) => !model.removed.has(sequence));
@@ -247,8 +253,17 @@ describe("an object store that is read by the outlines of its segments", () => {
           (await Array.fromAsync(copiedMessages(read, { select }))).flat();
         assert.deepEqual(await versionsIn(source), await versionsIn(scan));
       }
-      const listed = (await readObjects(source, config)).map(({ unverified: _unverified, ...object }) => object);
-      assert.deepEqual(listed, await readObjects(scan, config));
+      const listed = await readObjects(source, config);
+      const scanned = await readObjects(scan, config);
+      if (listed.some(({ uncounted }) => uncounted)) {
+        const damaged = scanned.filter(({ problem, sequence }) => problem && sequence > 0).map(({ name }) => name);
+        for (const { name, problem, uncounted } of listed) assert.ok(!damaged.includes(name) || problem || uncounted);
+        return;
+      }
+      assert.deepEqual(
+        listed.map(({ unverified: _unverified, ...object }) => object),
+        scanned,
+      );
     });
   });
 
@@ -270,7 +285,10 @@ describe("an object store that is read by the outlines of its segments", () => {
         const contents = await readBackupContents({ source }, { kind: "objects", ...options });
         return [...contents.newest.values()].map((entry) => contents.isWhole(entry));
       };
-      assert.deepEqual(await wholeObjects({ isSelected: () => true, isCountOnly: true }), await wholeObjects({}));
+      assert.deepEqual(
+        await wholeObjects({ isSelected: () => true, isCountOnly: true, countsAll: true }),
+        await wholeObjects({}),
+      );
     });
   });
 
@@ -284,5 +302,93 @@ describe("an object store that is read by the outlines of its segments", () => {
         [...SequenceRanges.from(expected.map(({ sequence }) => [sequence, sequence]))],
       );
     });
+  });
+});
+
+describe("an object store with the outlines of earlier releases", () => {
+  const upload =
+    (name: string, chunks: number, bytes = 20_000) =>
+    (store: ModelStore): void => {
+      store.begin(name, chunks, bytes);
+      store.finishUploads();
+    };
+  /** These use up the nuids whose hashes collide. */
+  const preamble = [upload("x", 0), upload("y", 0)];
+  const openSource = async (repository: Repository, { state }: Awaited<ReturnType<typeof backUp>>) =>
+    toMessageSource(await StreamReader.open(repository, state));
+  const bytesRead = async (work: (repository: Repository) => Promise<unknown>): Promise<number> => {
+    let bytes = 0;
+    const get: typeof written.store.get = async (...request) => {
+      const content = await written.store.get(...request);
+      bytes += content.length;
+      return content;
+    };
+    await work(written.open({ get }));
+    return bytes;
+  };
+
+  it("does not let an orphaned chunk stand in for a lost one", async () => {
+    const orphan = (store: ModelStore): void => {
+      store.begin("unfinished", 2, 20_000);
+      store.advance(0);
+    };
+    const steps = [...preamble, upload("a", 6), orphan];
+    // Sequence 4 is a chunk of "a". With cuts of 1, no segment with a chunk is read for its metadata.
+    const sketch = { steps, listings: ["1.4.0"], damage: "both", pick: 3 } as const;
+    const stateOfA = async (cuts: number[]): Promise<unknown> => {
+      const backup = await backUp({ ...sketch, listings: [...sketch.listings], cuts });
+      const source = new RepositorySource(written.open(), backup.state);
+      const counting = { kind: "objects", isSelected: () => true, isCountOnly: true } as const;
+      const assumed = await readBackupContents({ source }, counting);
+      assert.equal(assumed.hasUncountedChunks, assumed.isWhole(assumed.newest.get("a") ?? assert.fail()));
+      const contents = await readBackupContents({ source }, { ...counting, countsAll: true });
+      assert.equal(contents.isWhole(contents.newest.get("a") ?? assert.fail()), false);
+      const [object] = (await readObjects(await openSource(written.open(), backup), config)).filter(
+        ({ name }) => name === "a",
+      );
+      return [object?.problem, object?.uncounted];
+    };
+    assert.deepEqual(await stateOfA([1]), [undefined, true]);
+    assert.deepEqual(await stateOfA([10]), ["expected 6 chunks but found 5", undefined]);
+  });
+
+  it("finds metadata that release 1.0.0 did not list", async () => {
+    const steps = [...preamble, upload("a", 1), upload("bb", 4), (store: ModelStore) => store.update("a")];
+    const backup = await backUp({ steps, cuts: [2], listings: ["1.0.0"], damage: "none", pick: 0 });
+    const { message } = await readValue({}, await openSource(written.open(), backup), { name: "a" });
+    assert.equal(message.sequence, backup.present.at(-1)?.sequence);
+  });
+
+  it("reads mid-sized objects once for all steps of an undo", async () => {
+    const steps = Array.from({ length: 40 }, (_, index) => upload(`o${index}`, 3));
+    const { state } = await backUp({ steps, cuts: [7], listings: ["1.4.0"], damage: "none", pick: 0 });
+    const bytes = await bytesRead(async (repository) => {
+      for (const isCountOnly of [false, true]) {
+        const source = new RepositorySource(repository, state);
+        await readBackupContents({ source }, { kind: "objects", isCountOnly, isSelected: (name) => name === "o20" });
+      }
+    });
+    assert.ok(bytes < 1.15 * 40 * 60_000, `read ${bytes} bytes`);
+  });
+
+  it("reads a large object once, also beyond what fits in memory", async () => {
+    const steps = [upload("bb", 60, 100_000), upload("a", 120, 100_000)];
+    const backup = await backUp({ steps, cuts: [4], listings: ["1.4.0"], damage: "none", pick: 0 });
+    const expected = await outcomeOf(backup.scan, "a");
+    const read = (): Promise<number> =>
+      bytesRead(async (repository) =>
+        assert.deepEqual(await outcomeOf(await openSource(repository, backup), "a"), expected),
+      );
+    const bytes = await read();
+    assert.ok(bytes < 1.1 * 12_000_000, `read ${bytes} bytes`);
+
+    const { TMPDIR } = process.env;
+    using cleanUp = new DisposableStack();
+    cleanUp.defer(() => {
+      if (TMPDIR === undefined) delete process.env.TMPDIR;
+      else process.env.TMPDIR = TMPDIR;
+    });
+    process.env.TMPDIR = join(import.meta.filename, "no-directory");
+    assert.ok((await read()) > bytes, "without a temporary file, the rest is read again");
   });
 });

@@ -5,12 +5,15 @@ import {
   type StreamIndex,
   type WantedChunks,
 } from "../archive/read/message-source.ts";
+import { takeRows } from "../formats/message-batches.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
+import { subjectText } from "../formats/subjects/subject-text.ts";
 import { metadataPieceOf } from "../repository/snapshots/metadata-piece.ts";
 import { hashSubject, ObjectSubjects } from "../repository/snapshots/object-outline.ts";
-import { chunkRunsOf } from "../repository/snapshots/segment-outline.ts";
+import { type ChunkRun, chunkRunsOf } from "../repository/snapshots/segment-outline.ts";
 import { countIn } from "../repository/snapshots/segment-sieve.ts";
 import type { Segment } from "../repository/snapshots/stream-record.ts";
+import type { Context } from "../system/context.ts";
 import { sum } from "../system/sum.ts";
 import type { ReadStreamOptions, StreamReader } from "./stream-reader.ts";
 
@@ -28,25 +31,34 @@ export class SegmentIndex implements StreamIndex {
   }
 
   async findNewest(subjects: readonly string[], signal?: AbortSignal): Promise<ArchivedMessage | undefined> {
-    const { live, segments } = this.#reader;
+    const { live, outlinedSegments } = this.#reader;
     const objects = ObjectSubjects.of(subjects);
-    const candidates = segments.filter((segment) => objects?.isLikelyIn(segment, live) ?? true);
-    for (let stepBytes = firstStepBytes; candidates.length > 0; stepBytes *= 2) {
-      const only = rangesOf(takeLast(candidates, stepBytes));
+    const { likely = [], unlikely = [] } = Object.groupBy(outlinedSegments, (segment) =>
+      objects?.isLikelyIn(segment, live) === false ? "unlikely" : "likely",
+    );
+    const newestIn = async (only: SequenceRanges): Promise<ArchivedMessage | undefined> => {
       let newest: ArchivedMessage | undefined;
       for await (const messages of copiedMessages(this.#read, { select: { subjects }, only, signal }))
         newest = messages.at(-1) ?? newest;
-      if (newest) return newest;
-    }
-    return undefined;
+      return newest;
+    };
+    let found: ArchivedMessage | undefined;
+    for (let stepBytes = firstStepBytes; !found && likely.length > 0; stepBytes *= 2)
+      found = await newestIn(rangesOf(takeLast(likely, stepBytes)));
+    // An outline of release 1.0.0 may omit newer metadata. The reader skips the segments that cannot have any.
+    return (await newestIn(rangesOf(unlikely).above(found?.sequence ?? 0))) ?? found;
   }
 
   /**
    * A client stores the chunks before their metadata, so this walks back from there until it has counted them all.
    * Concurrent uploads and renames put other messages in between.
    */
-  async locateChunks(objects: readonly WantedChunks[], signal?: AbortSignal): Promise<SequenceRanges | undefined> {
-    const { live, segments } = this.#reader;
+  async locateChunks(
+    objects: readonly WantedChunks[],
+    take: (chunks: readonly ArchivedMessage[]) => unknown,
+    signal?: AbortSignal,
+  ): Promise<SequenceRanges | undefined> {
+    const { live, outlinedSegments: segments } = this.#reader;
     // A read by subject skips the segments whose outlines list their chunks. Searching the others pays only if they are large.
     const unlisted = segments.filter((segment) => !chunkRunsOf(segment) && countIn(segment, live) > 0);
     if (sum(unlisted.map(({ bytes }) => bytes)) <= sum(objects.map(({ bytes }) => bytes))) return undefined;
@@ -64,6 +76,7 @@ export class SegmentIndex implements StreamIndex {
       if (missing.size === 0) continue;
       const options = { select: { subjects: [...missing.keys()] }, only: rangesOf([segment]), signal };
       for await (const chunks of copiedMessages(this.#read, options)) {
+        await take(chunks);
         for (const { subject, sequence } of chunks) {
           sequences.push(sequence);
           const left = (missing.get(subject) ?? 0) - 1;
@@ -79,9 +92,12 @@ export class SegmentIndex implements StreamIndex {
   async auditChunks(
     expected: ReadonlyMap<string, number>,
     metadata: SequenceRanges,
+    { countsAll, signal }: Context & { readonly countsAll?: boolean | undefined } = {},
   ): ReturnType<StreamIndex["auditChunks"]> {
     const chunks = (await this.#reader.sequences()).difference(metadata);
-    const runs = this.#reader.segments.flatMap((segment) => chunkRunsOf(segment) ?? []);
+    const listed = this.#reader.outlinedSegments.flatMap((segment) => chunkRunsOf(segment) ?? []);
+    const unlisted = chunks.difference(rangesOf(listed));
+    const runs = countsAll ? [...listed, ...(await this.#readRuns(unlisted, signal))] : listed;
     // By the hash of a subject: how many of its expected chunks no outline lists. Negative for a surplus.
     const deficits = new Map<number, number>();
     const add = (hash: number, count: number): unknown => deficits.set(hash, (deficits.get(hash) ?? 0) + count);
@@ -89,7 +105,7 @@ export class SegmentIndex implements StreamIndex {
     for (const run of runs) add(run.subject, -countIn(run, chunks));
 
     // The outlines of earlier releases list no chunks. For those segments, only the total can be checked.
-    const unlistedCount = chunks.count - sum(runs.map((run) => countIn(run, chunks)));
+    const unlistedCount = countsAll ? 0 : unlisted.count;
     const totalDeficit = sum([...deficits.values()].map((count) => Math.max(0, count)));
     if (unlistedCount > 0 && unlistedCount !== totalDeficit) return undefined;
     const isSuspect = (hash: number): boolean => {
@@ -99,7 +115,26 @@ export class SegmentIndex implements StreamIndex {
     return {
       subjects: new Set([...expected.keys()].filter((subject) => isSuspect(hashSubject(subject)))),
       sequences: rangesOf(runs.filter(({ subject }) => isSuspect(subject))).intersection(chunks),
+      uncounted: new Set(
+        [...expected.keys()].filter((subject) => unlistedCount > 0 && (deficits.get(hashSubject(subject)) ?? 0) > 0),
+      ),
     };
+  }
+
+  async #readRuns(only: SequenceRanges, signal: AbortSignal | undefined): Promise<readonly ChunkRun[]> {
+    const runs: ChunkRun[] = [];
+    const reading = this.#read(
+      (batch) =>
+        takeRows(batch, ({ sequence, subject: name }) => {
+          const subject = hashSubject(subjectText(name));
+          const run = runs.at(-1);
+          if (run?.subject === subject && run.last === sequence - 1) run.last = sequence;
+          else runs.push({ first: sequence, last: sequence, subject });
+        }),
+      { only, signal },
+    );
+    for await (const _segment of reading);
+    return runs;
   }
 }
 

@@ -26,6 +26,7 @@ import { type BetweenRecords, betweenRecords } from "./between-records.ts";
 import { sequencesAfter } from "./messages-after.ts";
 import { probeSegments } from "./probed-segments.ts";
 import { readSegments } from "./read-segments.ts";
+import { SegmentNotes } from "./segment-notes.ts";
 import type { StreamState } from "./stream-state.ts";
 
 export interface ReadStreamOptions extends ReadOptions {
@@ -252,6 +253,12 @@ export class StreamReader {
     return this.#parts.flatMap(({ segments }) => segments);
   }
 
+  /** The segments, with what this process has learnt about those of earlier releases by reading them. */
+  get outlinedSegments(): readonly Segment[] {
+    const notes = SegmentNotes.of(this.#repository);
+    return this.segments.map((segment) => notes.outlined(segment));
+  }
+
   /** Unlike `sequences`, this reads nothing, and so may include messages after the point in time. */
   get live(): SequenceRanges {
     return this.#parts.reduce((all, { live }) => all.union(live), new SequenceRanges());
@@ -295,6 +302,7 @@ export class StreamReader {
     const filter = new MessageFilter(select);
     const objects = checksHashes ? undefined : ObjectSubjects.of(select.subjects);
     const isObjectStore = bucketKind(this.record.config) === "objects";
+    const notes = SegmentNotes.of(this.#repository);
     let bytes = 0;
     for (const part of this.#parts) {
       const selected = only ? part.live.intersection(only) : part.live;
@@ -304,7 +312,9 @@ export class StreamReader {
       };
       const isWanted = (segment: Segment): boolean => {
         const isInRange = segment.last >= firstSequence && segment.first <= lastSequence;
-        return isInRange && countIn(segment, selected) > 0 && (objects?.mayBeIn(segment, selected) ?? true);
+        return (
+          isInRange && countIn(segment, selected) > 0 && (objects?.mayBeIn(notes.outlined(segment), selected) ?? true)
+        );
       };
       let segments = part.segments.filter(isWanted);
       // A retry loop. After an error, reading resumes at the segments' new location, or after the damaged segment.
@@ -312,6 +322,7 @@ export class StreamReader {
         try {
           const pieces = readSegments(this.#repository, segments.slice(segmentIndex), {
             objects,
+            checksHashes,
             isProbe,
             isObjectStore,
           });

@@ -7,7 +7,7 @@ import { readPackNeeds } from "../../src/repository/retention/pack-needs.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { messagesDocument } from "../../src/web/server/documents/messages-document.ts";
 import { valuesDocument } from "../../src/web/server/documents/values-document.ts";
-import { RawObjectStore } from "../support/bucket-clients.ts";
+import { RawBucket, RawObjectStore } from "../support/bucket-clients.ts";
 import { lastBackup } from "../support/grown-repository.ts";
 import { RandomBytes } from "../support/random-bytes.ts";
 import { runRelight } from "../support/relight-process.ts";
@@ -32,6 +32,42 @@ async function fillStore(
   return { files, upload };
 }
 
+/** Runs a command, and adds up what it reads from packs. */
+async function bytesReadBy(story: RepositoryStory, expected: RegExp, words: readonly string[]): Promise<number> {
+  const server = words[0] === "undo" ? ["--server", story.server.server.url] : [];
+  const run = await runRelight(story.server.directory, [...words, ...server, "--verbose", "-r", story.store.address]);
+  assert.match(run.stdout, expected, run.stdout + run.stderr.slice(-1000));
+  return [...run.stderr.matchAll(/ get packs\/\S+ (\d+) bytes/g)].reduce((sum, [, size]) => sum + Number(size), 0);
+}
+
+describe("one key in a large bucket", () => {
+  it("costs an undo one read of the bucket", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const bucket = await RawBucket.create(story.server.nc, "big");
+    const random = new RandomBytes(4);
+    const bucketBytes = 400 * 50_000;
+    for (let index = 0; index < 400; index++) {
+      if (index === 200) await bucket.putAll({ flag: "old", lost: "back" });
+      await bucket.put(`other-${index}`, random.next(50_000));
+    }
+    await story.backUp();
+    const before = await story.moment();
+    await bucket.put("flag", "new");
+    const check = async (expected: RegExp, key: string, ...words: string[]): Promise<void> => {
+      const bytes = await bytesReadBy(story, expected, ["undo", bucket.stream, "--key", key, ...words]);
+      assert.ok(bytes > 0 && bytes < 1.05 * bucketBytes, `${key} ${words.join(" ")} read ${bytes} bytes`);
+    };
+    await check(/Earlier: revision/, "flag", "--dry-run");
+    await check(/flag/, "flag", "--to", before, "--yes");
+    await bucket.update({ deny_purge: false });
+    await story.server.nc.request(`$JS.API.STREAM.PURGE.${bucket.stream}`);
+    await check(/lost/, "lost", "--yes");
+    await story.backUp();
+    await check(/flag/, "flag", "--yes");
+    assert.deepEqual(await bucket.values(), { flag: "old", lost: "back" });
+  });
+});
+
 describe("one small object in a large store", () => {
   it("costs commands only its own segment", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
@@ -54,19 +90,7 @@ describe("one small object in a large store", () => {
     assert.equal(deleted.unlistedBytes, 0, "metadata pieces are not taken for deleted messages");
 
     const check = async (maxBytes: number, expected: RegExp, ...words: string[]): Promise<void> => {
-      const server = words[0] === "undo" ? ["--server", story.server.server.url] : [];
-      const run = await runRelight(story.server.directory, [
-        ...words,
-        ...server,
-        "--verbose",
-        "-r",
-        story.store.address,
-      ]);
-      assert.match(run.stdout, expected, run.stdout + run.stderr.slice(-1000));
-      const bytes = [...run.stderr.matchAll(/ get packs\/\S+ (\d+) bytes/g)].reduce(
-        (sum, [, size]) => sum + Number(size),
-        0,
-      );
+      const bytes = await bytesReadBy(story, expected, words);
       assert.ok(bytes > 0 && bytes < maxBytes + overheadBytes, `${words.join(" ")} read ${bytes} bytes`);
     };
     await check(0, /photo-1 .* deleted.*video .* digest not checked/s, "ls", "latest", stream);

@@ -6,6 +6,7 @@ import { KeyList } from "./key-list.ts";
 import {
   type ArchivedMessage,
   type BucketConfig,
+  type ChunkAudit,
   copiedMessages,
   type MessageSource,
   type ReadOptions,
@@ -47,8 +48,10 @@ export interface BucketObject {
   readonly digest: string | undefined;
   /** What is wrong with the object; undefined if all chunks exist and the digest matches. */
   readonly problem: string | undefined;
-  /** Set if its chunks were counted but not read, so that its size and digest were not checked. */
+  /** Set if its chunks were not read, so that its size and digest were not checked. */
   readonly unverified?: true;
+  /** Set if its chunks were not even counted, because the backup of an earlier release does not list them. */
+  readonly uncounted?: true;
   /** Another name of the same chunks, as in the middle of a rename. A client that deletes one destroys both. */
   readonly sharesChunksWith?: string;
 }
@@ -146,8 +149,8 @@ export class ObjectList {
     return this.#chunkPrefix + nuid;
   }
 
-  /** `readSubjects`: only the chunks of these objects were added, and the others are known to be complete. */
-  objects(readSubjects?: ReadonlySet<string>): readonly BucketObject[] {
+  /** With `audit`, only the chunks of its suspects were added. */
+  objects(audit?: ChunkAudit): readonly BucketObject[] {
     const used = new Set<string>();
     const owners = new Map<string | undefined, string>();
     const objects = [...this.#metas].map(([subject, { meta, message }]): BucketObject => {
@@ -156,7 +159,7 @@ export class ObjectList {
       const hasChunks = !meta?.deleted && (meta?.chunks ?? 0) > 0;
       const owner = hasChunks ? owners.get(meta?.nuid) : undefined;
       if (hasChunks) owners.set(meta?.nuid, name);
-      const isUnread = meta && hasChunks && hasContent(meta) && readSubjects?.has(this.#chunkSubject(meta)) === false;
+      const isUnread = meta && hasChunks && hasContent(meta) && audit?.subjects.has(this.#chunkSubject(meta)) === false;
       return {
         name,
         bytes: meta?.size ?? 0,
@@ -167,6 +170,7 @@ export class ObjectList {
         digest: meta?.digest,
         problem: isUnread ? undefined : this.#problem(meta),
         ...(isUnread && { unverified: true }),
+        ...(isUnread && audit?.uncounted.has(this.#chunkSubject(meta)) && { uncounted: true }),
         ...(owner !== undefined && { sharesChunksWith: owner }),
       };
     });
@@ -284,7 +288,7 @@ async function listByMetadata(
   if (!suspects) return undefined;
   for await (const chunks of copiedMessages(read, { only: suspects.sequences, signal }))
     for (const chunk of chunks) list.add(chunk);
-  return list.objects(suspects.subjects);
+  return list.objects(suspects);
 }
 
 export const isBucketName = (stream: string): boolean => /^(?:KV|OBJ)_/.test(stream);

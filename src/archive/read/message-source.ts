@@ -51,21 +51,39 @@ export interface WantedChunks {
   readonly sequence: number;
 }
 
-/** Shortcuts to keys and objects. Where a method returns undefined, the caller falls back to a scan. */
+/** What the counts of chunks show. */
+export interface ChunkAudit {
+  /** The expected subjects whose count may be wrong. */
+  readonly subjects: ReadonlySet<string>;
+  /** The sequences of their chunks, and of all orphaned ones. */
+  readonly sequences: SequenceRanges;
+  /** The subjects whose chunks were not counted, except in a total. There an orphan can make up for a lost chunk. */
+  readonly uncounted: ReadonlySet<string>;
+}
+
+/** Shortcuts to keys and objects. */
 export interface StreamIndex {
-  /** The newest message with one of these subjects. Only a scan proves that there is none. */
+  /** The newest message with one of these subjects. Undefined if there is none. */
   findNewest(subjects: readonly string[], signal?: AbortSignal): Promise<ArchivedMessage | undefined>;
-  /** The sequences of the chunks of these objects, for `ReadOptions.only`. */
-  locateChunks(objects: readonly WantedChunks[], signal?: AbortSignal): Promise<SequenceRanges | undefined>;
   /**
-   * Compares the number of chunks with the expected one for each subject, without reading them. `metadata`: the
-   * sequences of the other messages. Returns the expected subjects that may differ, and the sequences of their chunks and
-   * of all orphaned ones.
+   * The sequences of the chunks of these objects. The search reads them, and passes them to `take` in ascending groups,
+   * of which the last comes first. After undefined, the caller discards those and reads by subject.
+   */
+  locateChunks(
+    objects: readonly WantedChunks[],
+    take: (chunks: readonly ArchivedMessage[]) => unknown,
+    signal?: AbortSignal,
+  ): Promise<SequenceRanges | undefined>;
+  /**
+   * Compares the number of chunks with the expected one for each subject. `metadata`: the sequences of the other messages.
+   * It reads no chunk, unless `countsAll` makes it read those that it could not count otherwise. After undefined, the
+   * caller scans.
    */
   auditChunks(
     expected: ReadonlyMap<string, number>,
     metadata: SequenceRanges,
-  ): Promise<{ readonly subjects: ReadonlySet<string>; readonly sequences: SequenceRanges } | undefined>;
+    options?: Context & { readonly countsAll?: boolean | undefined },
+  ): Promise<ChunkAudit | undefined>;
 }
 
 /** Yields copies of the selected messages, a few at a time. */

@@ -181,6 +181,8 @@ async function undo(
     const { repository, route } = await open(connected.session);
     if (stream === undefined) return { ...(await listAccidents(context, connected.session, repository)), route };
     if (flags.cancel) return { ...(await cancelStream(connected, repository, stream, flags)), route };
+    const { SegmentSpool } = await import("../../source/segment-spool.ts");
+    await using _spool = flags.key && new SegmentSpool(repository);
     const run = () => undoStream({ ...connected, onEvent }, repository, stream, flags);
     // The search for a revision has already tried every backup.
     const running = flags.revision ? run() : withFallback(await undoAttempt(connected, repository, stream, flags), run);

@@ -85,10 +85,11 @@ function objectState({
   problem,
   deleted,
   unverified,
-}: Pick<BucketObject, "problem" | "deleted" | "unverified">): string {
+  uncounted,
+}: Pick<BucketObject, "problem" | "deleted" | "unverified" | "uncounted">): string {
   if (problem !== undefined) return problem;
   if (deleted) return "deleted";
-  // No tick: with the outlines of earlier releases, an orphaned chunk can make up for a lost one in the count.
+  if (uncounted) return "chunks and digest not checked";
   return unverified ? "digest not checked" : "✓ digest verified";
 }
 

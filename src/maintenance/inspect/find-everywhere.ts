@@ -12,13 +12,13 @@ import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { ByStream } from "../../repository/snapshots/by-stream.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { isDamage, keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
-import { readWithoutChunks, type SegmentEntries } from "../../repository/snapshots/metadata-piece.ts";
 import { ObjectSubjects } from "../../repository/snapshots/object-outline.ts";
 import { RecordUses } from "../../repository/snapshots/record-uses.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
 import { noBackupLeftHint } from "../../source/expired-streams.ts";
+import { readSegments, type SegmentEntries } from "../../source/read-segments.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 import { damagedSegment } from "../../source/stream-reader.ts";
 import type { Context } from "../../system/context.ts";
@@ -153,7 +153,7 @@ async function* findInStream(
   const waiting = new Map<string, { readonly message: ArchivedMessage; readonly having: SnapshotSpan }>();
   let done = 0;
   const pieces: AsyncIterable<SegmentEntries> = objects?.isMetadataOnly
-    ? readWithoutChunks(repository, inOrder)
+    ? readSegments(repository, inOrder, { objects })
     : repository.readPieces(inOrder);
   for await (const [segment, entries, isMetadataPiece] of pieces) {
     signal?.throwIfAborted();

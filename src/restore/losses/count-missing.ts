@@ -12,7 +12,7 @@ import { type ComparedBackup, countMessages } from "../../source/compare/count-m
 import { openHistory } from "../../source/merge/history.ts";
 import { repositoryStates } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import { prepareKeys } from "../merge/keys/prepare-keys.ts";
+import { type PreparedKeys, prepareKeys } from "../merge/keys/prepare-keys.ts";
 import { inParts } from "../merge/left-out.ts";
 import { liveHistory } from "../merge/live-history.ts";
 import { deletionsIn } from "../merge/plan-bucket.ts";
@@ -59,12 +59,12 @@ export async function countMissing(context: Context, session: Session, compariso
   const states = repositoryStates(backups);
   const wanted = { backups: backups.map((source) => ({ source })), deletions: deletionsIn(states), select };
   const { signal } = context;
-  const { plan } = await prepareKeys(session.api, stream, {
-    ...wanted,
-    isCountOnly: true,
-    signal,
-    dedicate: session.dedicate,
-  });
+  const prepare = (countsAll: boolean): Promise<PreparedKeys> =>
+    prepareKeys(session.api, stream, { ...wanted, isCountOnly: true, countsAll, signal, dedicate: session.dedicate });
+  // Uncounted chunks are assumed to exist. That cannot shorten the list, so an empty one holds without reading them.
+  const assumed = await prepare(false);
+  const isInDoubt = assumed.plan.keys.length > 0 && assumed.sources.keys().some((backup) => backup.hasUncountedChunks);
+  const { plan } = isInDoubt ? await prepare(true) : assumed;
   const count = plan.keys.filter(({ action }) => action !== "expired").length;
   const revisions = count === 0 ? await countLostRevisions(context, session, comparison) : 0;
   return revisions > 0 ? { count: revisions, unit: "message", isRevisions: true } : { count, unit: entryWord(kind) };

@@ -51,6 +51,12 @@ export interface KeptKeys {
   readonly leftOut?: number;
 }
 
+type TimedMessage = Pick<PassingMessage, "sequence" | "time">;
+
+export interface Chunk extends TimedMessage {
+  readonly subject: string;
+}
+
 /** The entries of a live bucket or of a backup. Memory grows with the keys that are kept, not with their values. */
 export class BucketContents {
   readonly origin: BucketOrigin;
@@ -64,6 +70,8 @@ export class BucketContents {
   readonly markers: BucketEntry[] = [];
   /** The number of chunks by nuid, which is the id that the chunks of one object share. */
   readonly chunks = new Map<string, number>();
+  /** Some numbers in `chunks` are only what the metadata announces. */
+  hasUncountedChunks = false;
   /** The nuids of objects that Relight has replaced or deleted. */
   readonly replaced = new Set<string>();
   sequences = new SequenceRanges();
@@ -114,13 +122,13 @@ export class BucketContents {
   }
 
   /** Takes a chunk that `add` has not seen. Those of one object must come in ascending order. */
-  addChunk(chunk: PassingMessage): void {
+  addChunk(chunk: Chunk): void {
     this.noteTime(chunk);
-    this.#countChunk(subjectText(chunk.subject), chunk.sequence);
+    this.#countChunk(chunk.subject, chunk.sequence);
   }
 
   /** Takes only the time of a message, in any order. Returns whether the message is after the moment. */
-  noteTime(message: PassingMessage): boolean {
+  noteTime(message: TimedMessage): boolean {
     const { sequence, time } = message;
     const isAfterMoment = this.#isAfterMoment(message);
     if (sequence <= (this.origin.backupEnd ?? sequence) && time > this.timeAtBackupEnd) this.timeAtBackupEnd = time;
@@ -135,7 +143,7 @@ export class BucketContents {
     if (!this.#firstChunks.has(nuid)) this.#firstChunks.set(nuid, sequence);
   }
 
-  #isAfterMoment(message: PassingMessage): boolean {
+  #isAfterMoment(message: TimedMessage): boolean {
     const moment = this.#moment;
     if (moment === undefined) return false;
     if (typeof moment === "object") return !hasMessageId(message, moment);

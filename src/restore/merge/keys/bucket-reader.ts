@@ -31,6 +31,7 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
   /** Patterns; see {@link KeySelection}. Default: all keys. */
   readonly keys?: readonly string[] | undefined;
   readonly isCountOnly?: ContentsOptions["isCountOnly"];
+  readonly countsAll?: ContentsOptions["countsAll"];
   readonly revision?: KeysSituation["revision"];
   /** The mass deletions to undo. Other deleted keys stay deleted. */
   readonly deletions?: KeysSituation["deletions"];
@@ -94,15 +95,15 @@ export class BucketReader {
 
   /**
    * With a comparison there are two passes: the first finds the keys that differ, and the second keeps the entries of
-   * only those. Without one, the first pass keeps everything.
+   * only those. The first pass alone keeps a few selected keys, and without a comparison everything.
    */
   async read(comparison: KeyComparison | undefined): Promise<BucketReading> {
     const { mirrorChoice, ...firstPass } = await this.#readFirstPass(comparison);
-    const { settled, differing, markers } = comparison?.conclude() ?? {};
-    const needsSecondPass = comparison && differing && differing.all > 0;
-    const pass = needsSecondPass
-      ? await this.#readSecondPass(comparison, differing, firstPass, mirrorChoice)
-      : firstPass;
+    const { settled, differing, needsSecondPass, markers } = comparison?.conclude() ?? {};
+    const pass =
+      comparison && differing && needsSecondPass
+        ? await this.#readSecondPass(comparison, differing, firstPass, mirrorChoice)
+        : firstPass;
 
     const keyCounts = [...pass.backups.keys(), pass.live].map(({ newest }) => newest.size);
     this.#memory.requireRoom(Math.max(...keyCounts));
@@ -134,7 +135,8 @@ export class BucketReader {
     const evidence = await this.#readEvidence(onlyDiffering);
     const mirrors = await this.#readMirrors(mirrorChoice, onlyDiffering);
     // If the bucket has none of the differing keys, the empty result of its first pass is already correct.
-    if (differingCounts.live === 0) return { ...firstPass, backups, evidence, mirrors };
+    if (differingCounts.live === 0 && firstPass.live.newest.size === 0)
+      return { ...firstPass, backups, evidence, mirrors };
 
     const { contents: live, info } = await this.#readBucket(backups, onlyDiffering());
     checkSameStream(firstPass.info, info);
@@ -226,12 +228,20 @@ export class BucketReader {
   }
 
   #scanOptions(filter: KeptKeys | undefined): ContentsOptions {
-    const { kind, signal, revision, keys, isCountOnly } = this.#options;
+    const { kind, signal, revision, keys, isCountOnly, countsAll } = this.#options;
     const selection = new KeySelection(kind, keys);
     const isSelected = selection.isAll && !isCountOnly ? undefined : (name: string): boolean => selection.has(name);
     const moment = revision
       ? { sequence: revision.sequence, time: parseRfc3339(revision.writtenAt) }
       : this.#pointInTimeNs;
-    return { kind, signal, moment, isSelected, isCountOnly, kept: this.#memory.watching(filter) };
+    return {
+      kind,
+      signal,
+      moment,
+      isSelected,
+      isCountOnly,
+      countsAll,
+      kept: this.#memory.watching(filter),
+    };
   }
 }

@@ -77,12 +77,13 @@ function planOf(given: Scene, isCompared: boolean): { readonly planned: object; 
     return contents;
   };
   using comparison = isCompared ? new KeyComparison(situation) : undefined;
-  for (const backup of given.backups)
-    read(backup, comparison?.comparing(isAfterLoss(backup) ? "later backup" : "backup"));
+  let backups = given.backups.map((backup) =>
+    read(backup, comparison?.comparing(isAfterLoss(backup) ? "later backup" : "backup")),
+  );
   let live = read(given.live, comparison?.comparing("live"));
-  const { settled, differing, markers } = comparison?.conclude() ?? {};
-  const backups = given.backups.map((backup) => read(backup, comparison?.differing()));
-  if (differing?.live) live = read(given.live, comparison?.differing());
+  const { settled, differing, needsSecondPass, markers } = comparison?.conclude() ?? {};
+  if (needsSecondPass) backups = given.backups.map((backup) => read(backup, comparison?.differing()));
+  if (needsSecondPass && (differing?.live || live.newest.size > 0)) live = read(given.live, comparison?.differing());
   const info = { config, state: { bytes: 0, messages: 0 } } as unknown as StreamInfo;
   const { plan, warnings, refusals, writes } = planKeys({
     ...situation,
@@ -109,4 +110,20 @@ it("KY-10: a plan from the keys that differ is the plan from all keys", async ()
   // This seed has a key with delete markers in both a bucket and its recreation.
   await fc.assert(property, isLong ? { numRuns: 200_000 } : { numRuns: 3_000, seed: -1_036_987_156 });
   assert.ok(settled > 1_000, `only ${settled} keys were left out`);
+});
+
+it("KY-10: that also holds if a pattern selects more keys than the first pass keeps", () => {
+  const keys = Array.from({ length: 1_010 }, (_, index) => ({ key: `a.${index}`, value: "x", header: "", laterBy: 1 }));
+  for (const lostIndex of [-1, 0, 1_005]) {
+    const given = {
+      histories: [keys, []],
+      backups: [{ isOther: false, has: keys.map(() => true) }],
+      beforeLoss: 1,
+      live: { isOther: false, has: keys.map((_, index) => index !== lostIndex) },
+      patterns: ["a.*"],
+    } as unknown as Scene;
+    const compared = planOf(given, true);
+    assert.deepEqual(compared.planned, planOf(given, false).planned);
+    assert.equal(compared.settled, lostIndex < 0 ? 1_010 : 1_009);
+  }
 });

@@ -48,6 +48,11 @@ const BeforeLoss = { isValue: 128, wasEverValue: 256 } as const;
 /** Whether the second pass keeps the key. `isForced`: the three entries are not enough to rule out a write. */
 const SecondPass = { isForced: 512, keepsKey: 1024 } as const;
 
+const isSelectedFlag = 2048;
+
+/** If patterns select no more keys than this, the first pass keeps their entries, and no second one is needed. */
+const maxKeptAtOnce = 1000;
+
 /** What the comparison needs of one message. */
 interface Revision extends Pick<PassingMessage, "sequence" | "time"> {
   readonly isMarker: boolean;
@@ -58,8 +63,10 @@ interface Revision extends Pick<PassingMessage, "sequence" | "time"> {
 export interface ComparedKeys {
   /** The selected keys that certainly need no write, as a plan counts them. */
   readonly settled: NonNullable<KeysSituation["settled"]>;
-  /** How many other keys were selected, and for how many of those the bucket has an entry. */
+  /** How many other keys need a second pass, and for how many of those the bucket has an entry. */
   readonly differing: { readonly all: number; readonly live: number };
+  /** False if the entries that the first pass has kept are all that the plan needs. */
+  readonly needsSecondPass: boolean;
   /** The markers around the mass deletions. It includes keys that are not selected, because they show the extent too. */
   readonly markers: readonly DeleteMarker[];
 }
@@ -69,6 +76,8 @@ export interface ComparedKeys {
  * 1. The first pass scans each source through `comparing`, which records only flags and checksums.
  * 2. `conclude` counts the keys that need no write, and flags the others.
  * 3. The second pass scans the sources through `differing`, which keeps the flagged keys' entries for `planKeys`.
+ *
+ * A few keys that patterns select are kept by the first pass instead, and `planKeys` decides all of them.
  *
  * Each key has a row in several typed arrays, and takes about 50 bytes plus its name.
  */
@@ -92,6 +101,8 @@ export class KeyComparison implements Disposable {
   /** The scan that last saw the key, so that each scan counts a key only once. */
   #lastScan = new Uint16Array(256);
   #scanCount = 0;
+  #selectedCount = 0;
+  #isConcluded = false;
   /** The last delete marker of each key since the first mass deletion began. */
   readonly #lastMarkers = new Map<number, MarkerPosition>();
 
@@ -109,7 +120,7 @@ export class KeyComparison implements Disposable {
     this.#deletions = deletions;
   }
 
-  /** The filter for the first pass over one source. It keeps no entry. */
+  /** The filter for the first pass over one source. It keeps the entries of at most a few selected keys. */
   comparing(source: EntrySource): KeptKeys {
     return this.#startScan((row, scan, message, isAfterPointInTime) => {
       const revision = toRevision(message);
@@ -135,8 +146,19 @@ export class KeyComparison implements Disposable {
         case "evidence":
           break;
       }
-      return false;
+      return this.#hasFlag(row, SecondPass.keepsKey);
     });
+  }
+
+  get #keepsAllSelected(): boolean {
+    return !this.#selection.isAll && this.#selectedCount <= maxKeptAtOnce;
+  }
+
+  #addKey(row: number): void {
+    if (row === this.#flags.length) this.#grow();
+    if (this.#isConcluded || this.#selection.isAll || !this.#selection.covers(this.#keys.text(row))) return;
+    this.#selectedCount++;
+    this.#setFlag(row, this.#keepsAllSelected ? isSelectedFlag | SecondPass.keepsKey : isSelectedFlag);
   }
 
   /** Remembers a delete marker that a mass deletion may have written, in which case the key will be restored. */
@@ -202,13 +224,16 @@ export class KeyComparison implements Disposable {
 
   /** Call it once, after the first pass. It tests every name against the selection, which tracks unmatched patterns. */
   conclude(): ComparedKeys {
+    this.#isConcluded = true;
     const selection = this.#selection;
     const settled = { unchanged: 0, newer: 0 };
     const differing = { all: 0, live: 0 };
     const rewritten = new RewrittenKeys();
     for (let row = 0; row < this.#keys.size; row++) {
+      this.#setFlag(row, SecondPass.keepsKey, false);
       if (!this.#hasFlag(row, Wanted.exists | Live.exists | SecondPass.isForced)) continue;
-      if (!selection.isAll && !selection.has(this.#keys.text(row))) continue;
+      const isSelected = selection.isAll || (this.#hasFlag(row, isSelectedFlag) && selection.has(this.#keys.text(row)));
+      if (!isSelected || this.#keepsAllSelected) continue;
       const outcome = classifyKey(this.#flags[row] as number, this.#isPointInTime);
       if (outcome === "differs") {
         this.#setFlag(row, SecondPass.keepsKey);
@@ -225,7 +250,8 @@ export class KeyComparison implements Disposable {
       const hadValue = this.#hasFlag(row, BeforeLoss.wasEverValue);
       return { ...marker, name: this.#keys.text(row), hadValue };
     });
-    return { settled: { ...settled, ...rewritten.field }, differing, markers };
+    const needsSecondPass = differing.all > 0 || this.#selectedCount > maxKeptAtOnce;
+    return { settled: { ...settled, ...rewritten.field }, differing, needsSecondPass, markers };
   }
 
   /** The filter for the second pass. It ignores keys that were created since the first. */
@@ -259,8 +285,9 @@ export class KeyComparison implements Disposable {
         const { subject } = message;
         const start = keyStart(subject);
         if (start === undefined) return false;
+        const keyCount = this.#keys.size;
         const row = this.#keys.number(subject, start, subject.length - start);
-        if (row === this.#flags.length) this.#grow();
+        if (row === keyCount) this.#addKey(row);
         const isKept = visit(row, scan, message, isAfterPointInTime);
         if (!isKept && this.#lastScan[row] !== scan) filter.leftOut++;
         this.#lastScan[row] = scan;

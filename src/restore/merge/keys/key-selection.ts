@@ -37,6 +37,11 @@ export class KeySelection {
     return isSelected;
   }
 
+  /** Like `has`, but it records nothing. */
+  covers(name: string): boolean {
+    return this.isAll || this.#tests.values().some((test) => test(name));
+  }
+
   /** Set if a pattern has matched no name so far. */
   refusal(stream: string): Refusal | undefined {
     if (this.#unmatched.size === 0) return undefined;

@@ -43,8 +43,14 @@ export function* byOrigin(
     const select = { firstSequence, lastSequence };
     if (!source) yield [liveFeed(api, history, { signal }), group];
     else if (prepared.plan.kind === "objects") yield [chunkFeed({ signal }, source, from, entries), group];
-    else yield [backupFeed(source, { signal, select }), group];
+    else yield [backupFeed(source, { signal, select, only: sequencesOf(entries) }), group];
   }
+}
+
+function sequencesOf(entries: readonly BucketEntry[]): SequenceRanges {
+  const sequences = new SequenceRanges();
+  for (const sequence of Float64Array.from(entries, (entry) => entry.sequence).sort()) sequences.append(sequence);
+  return sequences;
 }
 
 /** Skips the segments between the objects. */

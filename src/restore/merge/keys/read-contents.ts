@@ -142,6 +142,8 @@ export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" |
   readonly isSelected?: ((name: string) => boolean) | undefined;
   /** The plan will not be executed, so a backup's chunks need not be readable. */
   readonly isCountOnly?: boolean | undefined;
+  /** With `isCountOnly`: read the chunks that the outlines of earlier releases do not list. */
+  readonly countsAll?: boolean | undefined;
 }
 
 export interface LiveOptions extends ContentsOptions, Pick<CaptureOptions, "dedicate"> {
@@ -200,7 +202,7 @@ export interface BucketBackup {
  */
 export async function readBackupContents(
   { source, ...backupFacts }: BucketBackup,
-  { kind, moment, kept, isSelected, isCountOnly, ...reading }: ContentsOptions,
+  { kind, moment, kept, isSelected, isCountOnly, countsAll, ...reading }: ContentsOptions,
 ): Promise<BucketContents> {
   const { signal } = reading;
   const described = await source.describe(signal);
@@ -222,7 +224,7 @@ export async function readBackupContents(
   const skipsChunks = kind === "objects" && isSelected && !reading.select && backupFacts.subjects === undefined;
   const index = skipsChunks && (await source.index?.());
   if (index && live) {
-    const wanted = { isSelected, isCountOnly, cutoffNs: typeof cutoff === "bigint" ? cutoff : undefined };
+    const wanted = { isSelected, isCountOnly, countsAll, cutoffNs: typeof cutoff === "bigint" ? cutoff : undefined };
     const options = { ...reading, kernels: borrowed.kernels };
     await readSelectedObjects({ source, index, live, lastBefore }, contents, wanted, options);
     return contents;
