@@ -3,13 +3,13 @@ import { isRelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel, inTurns } from "../../system/in-parallel.ts";
-import { groupDigits, shortNameList, timeText } from "../../text/text.ts";
+import { shortNameList, timeText } from "../../text/text.ts";
 import { type DataSubset, isInSubset } from "../data-subset.ts";
 import { noteOperation } from "../history/operation.ts";
 import { logChecks } from "../log/verify-log.ts";
-import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
+import { groupPacks } from "../packs/pack-objects.ts";
 import { type PiecePlace, packPrefix } from "../packs/pack-writer.ts";
-import { isTrimmed, packBytesOf, packIdOf } from "../packs/trimmed-pack.ts";
+import { packIdOf } from "../packs/trimmed-pack.ts";
 import { logMissingSnapshots, recheckDamageLog } from "../reports/damage-log.ts";
 import { findMissingSnapshots, missingSnapshot, missingSnapshotIds } from "../reports/missing-snapshots.ts";
 import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "../reports/reports.ts";
@@ -35,6 +35,7 @@ import type { OriginalObject } from "../store/versions.ts";
 import { acceptDamage } from "./accept-damage.ts";
 import { archiveStates, listOriginals } from "./archived-objects.ts";
 import { type Damage, type Finding, failureDamage, sortFindings, toFinding } from "./findings.ts";
+import { checkContents, checkPresence, type PackPresence } from "./pack-contents.ts";
 import { lastVerification, type VerifiedRepository, verificationKind } from "./verification-reports.ts";
 
 export { damagedPacks } from "./verification-reports.ts";
@@ -114,10 +115,11 @@ export async function verifyRepository(
   const verifyPack = async (pack: string, inPack: ReadonlyMap<number, Segment>): Promise<void> => {
     signal?.throwIfAborted();
     const object = `packs/${pack}`;
-    const absence =
+    const inThisPack = [...inPack.values()];
+    const { absence, pieces, truncation }: PackPresence =
       archived.has(object) && there.get(pack)?.objects
-        ? undefined
-        : await findAbsence(repository, there.get(pack), inPack.values());
+        ? {}
+        : await checkPresence(repository, there.get(pack), inThisPack);
     const unchecked = readsMessages ? undefined : suspects?.get(object);
     if (absence !== undefined) {
       found.set(object, { code: "OBJECT_MISSING", object, text: absence });
@@ -125,21 +127,22 @@ export async function verifyRepository(
       report(unchecked);
     } else if (chosen.has(pack) && !archived.has(object)) {
       read++;
-      try {
-        const inOrder = [...inPack.values()].sort((a, b) => a.offset - b.offset);
-        for await (const [segment, content] of repository.readPieces(inOrder)) {
-          signal?.throwIfAborted();
-          messages += checkSegment(repository, segment, content, reader);
-          done += segment.length;
-          onRead?.("packs", done, total);
-        }
-      } catch (error) {
-        signal?.throwIfAborted();
-        const finding = toFinding(error, object);
-        const offsets = finding.hint === undefined ? await damagedOffsets(repository, inPack.values(), reader) : [];
-        report(offsets.length > 0 ? { ...finding, offsets } : finding);
-      }
+      const onSegment = (segment: Segment): void => {
+        messages += segment.messages;
+        done += segment.length;
+        onRead?.("packs", done, total);
+      };
+      const finding = await checkContents(pack, {
+        repository,
+        reader,
+        segments: inThisPack,
+        pieces,
+        signal,
+        onSegment,
+      });
+      if (finding) report(finding);
     }
+    if (truncation) report(truncation);
   };
   // A backup with few new messages leaves a small pack. Many of those are read at once, and large ones one by one.
   const inTurn = inTurns(smallRequestConcurrency);
@@ -170,32 +173,6 @@ export async function verifyRepository(
       [...found.values()].sort((a, b) => a.object.localeCompare(b.object)),
     )),
   };
-}
-
-/** Says why a pack cannot have these segments. Undefined if it can. */
-async function findAbsence(
-  { store }: Repository,
-  pack: PackObject | undefined,
-  segments: Iterable<Segment>,
-): Promise<string | undefined> {
-  if (pack === undefined) return "object is missing";
-  const [oldest = pack] = pack.objects ?? [];
-  if (!isTrimmed(oldest)) {
-    const end = [...segments].reduce((most, { offset, length }) => Math.max(most, offset + length), 0);
-    return oldest.bytes < end
-      ? `object is truncated: expected ${groupDigits(end)} bytes but found ${groupDigits(oldest.bytes)}`
-      : undefined;
-  }
-  try {
-    const available = await readAvailableBytes(store, pack);
-    const lacksSegment = [...segments].some((segment) => packBytesOf(segment).difference(available).count > 0);
-    return lacksSegment ? `${oldest.name} is missing a segment that a backup requires` : undefined;
-  } catch (error) {
-    if (isRelightError(error, "REPOSITORY_DAMAGED")) return error.message;
-    // A prune has replaced the generation since the listing.
-    if (!isRelightError(error, "OBJECT_MISSING")) throw error;
-    return undefined;
-  }
 }
 
 function overwriting({ name, overwritten }: OriginalObject): readonly Finding[] {
@@ -253,24 +230,6 @@ async function readCatalogue(
 
 const bytesOf = (segments: ReadonlyMap<number, Segment> | undefined): number =>
   [...(segments?.values() ?? [])].reduce((sum, { length }) => sum + length, 0);
-
-function checkSegment(repository: Repository, segment: Segment, content: Uint8Array, reader: SegmentReader): number {
-  const messages = reader.read(content, () => {});
-  if (messages === segment.messages && repository.hash.ofSegment(content) === segment.name) return messages;
-  throw new TypeError(`checksum mismatch for messages ${segment.first} to ${segment.last}`);
-}
-
-/** Where those segments of a pack begin that are not what was stored. */
-async function damagedOffsets(repository: Repository, segments: Iterable<Segment>, reader: SegmentReader) {
-  const offsets: number[] = [];
-  for (const segment of segments) {
-    const checking = repository
-      .readPiece(segment)
-      .then((content) => checkSegment(repository, segment, content, reader));
-    await checking.catch(() => offsets.push(segment.offset));
-  }
-  return offsets;
-}
 
 /** A report lists at most this many damaged objects. */
 const reportedDamages = 100;
