@@ -1,4 +1,5 @@
 import type { Context } from "../../system/context.ts";
+import { bucketKind } from "./bucket-content.ts";
 import type { ArchivedMessage, MessageSource } from "./message-source.ts";
 import type { WantedValue } from "./stored-value.ts";
 import { findValue, objectContent } from "./stored-value.ts";
@@ -15,8 +16,9 @@ export async function readValue({ signal }: Context, source: MessageSource, want
   return "name" in wanted ? valueOfEntry({ signal }, source, message) : { message, content: [message.payload] };
 }
 
-/** The value that a bucket's entry stands for: its payload, or the object that it describes. */
+/** The value that a message stands for: its payload, or in an object store the object that it describes. */
 export function valueOfEntry({ signal }: Context, source: MessageSource, message: ArchivedMessage): StoredValue {
-  const isObject = message.subject.startsWith("$O.");
+  const isInObjectStore = source.config !== undefined && bucketKind(source.config) === "objects";
+  const isObject = isInObjectStore && /^\$O\.[^.]+\.M\./.test(message.subject);
   return { message, content: isObject ? objectContent(source, message, signal) : [message.payload] };
 }

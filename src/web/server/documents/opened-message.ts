@@ -1,5 +1,5 @@
 import { bucketKind, objectDescription } from "../../../archive/read/bucket-content.ts";
-import { objectContent } from "../../../archive/read/stored-value.ts";
+import { valueOfEntry } from "../../../archive/read/read-value.ts";
 import { RelightError } from "../../../errors.ts";
 import type { MessageId } from "../../../formats/message-id.ts";
 import type { Repository } from "../../../repository/repository.ts";
@@ -42,11 +42,11 @@ export const openedMessageDocument = ({ message, source: { config } }: FoundMess
   messageDocument(message, config && bucketKind(config), openedBytes);
 
 /** The whole payload, or the object that the message describes. A link to another object has no content of its own. */
-export function messageDownload({ signal }: Context, found: FoundMessage): Download {
+export function messageDownload(context: Context, found: FoundMessage): Download {
   const { message, source, state } = found;
   const kind = source.config && bucketKind(source.config);
   const { name } = messageDocument(message, kind, 0);
   const object = kind === "objects" ? objectDescription(message) : undefined;
-  const content = object && !object.options?.link ? objectContent(source, message, signal) : [message.payload];
+  const content = object && !object.options?.link ? valueOfEntry(context, source, message).content : [message.payload];
   return new Download(name?.split("/").at(-1) || `${state.entry.stream}-${message.sequence}.bin`, content);
 }
