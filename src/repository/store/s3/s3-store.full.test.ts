@@ -24,6 +24,9 @@ import { s3Store } from "./s3-store.ts";
 const dayMs = 24 * 3_600_000;
 const server = findS3Server();
 
+/** No restore needs these objects, so a prune does not renew their locks. */
+const isRecordOnly = (name: string): boolean => /^(?:daily|history|receipts)\//.test(name);
+
 describe("a store in an S3 bucket", () => {
   const start = (): Promise<S3Server> => S3Server.start(server);
 
@@ -75,7 +78,7 @@ describe("a store in an S3 bucket", () => {
       // Versitygw does not report locks that an object inherits from the bucket.
       const lock = await client.send(new GetObjectRetentionCommand({ Bucket, Key: name })).catch(() => undefined);
       const until = lock?.Retention?.RetainUntilDate?.getTime() ?? 0;
-      const isNeeded = !name.startsWith("packs/") || needed.has(name.slice("packs/".length));
+      const isNeeded = name.startsWith("packs/") ? needed.has(name.slice("packs/".length)) : !isRecordOnly(name);
       assert.equal(until > Date.now() + 2 * dayMs, isNeeded, name);
     }
     // A lock cannot be shortened, and that is no error.
@@ -108,7 +111,10 @@ describe("a store in an S3 bucket", () => {
       );
     await story.restores();
     const { stdout } = await story.run(13, "verify --read-data");
-    assert.equal(stdout.match(/object was overwritten/g)?.length, names.length);
+    assert.equal(
+      stdout.match(/object was overwritten/g)?.length,
+      names.filter((name) => !name.startsWith("receipts/")).length,
+    );
     await server.lock(Bucket, 3);
     await story.run(0, "prune");
     for (const name of names) {
@@ -118,7 +124,7 @@ describe("a store in an S3 bucket", () => {
         const lock = await client.send(asked).catch(() => undefined);
         if (Number(lock?.Retention?.RetainUntilDate) > Date.now() + 2 * dayMs) renewed.push(bytes > "pay us".length);
       }
-      assert.deepEqual(renewed, [true], name);
+      assert.deepEqual(renewed, isRecordOnly(name) ? [] : [true], name);
     }
 
     await sleep(1_100);
@@ -139,10 +145,11 @@ describe("a store in an S3 bucket", () => {
     }
     await story.restores(`${asOf} latest`);
     await story.server.session.api.connection.request("$JS.API.STREAM.PURGE.ORDERS");
-    for (const how of ["merge", "replace"]) await story.run(0, `restore latest --if-exists ${how} --yes ${asOf}`);
+    for (const how of ["merge", "replace"])
+      await story.run(0, `restore latest --if-exists ${how} --safety-dir safety --yes ${asOf}`);
     assert.equal((await story.server.session.api.streamInfo("ORDERS")).state.messages, 3 * 64);
     await story.server.session.api.connection.request("$JS.API.STREAM.PURGE.ORDERS");
-    await story.run(0, `undo ORDERS --yes ${asOf}`);
+    await story.run(0, `undo ORDERS --safety-dir safety --yes ${asOf}`);
     assert.equal((await story.server.session.api.streamInfo("ORDERS")).state.messages, 3 * 64);
     await story.run(2, `backup ${asOf}`);
     assert.deepEqual(await store.history.list(""), versions);
