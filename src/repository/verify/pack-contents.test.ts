@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { entryV2 } from "../../../test/support/natsarc-writer.ts";
 import { WrittenRepository } from "../../../test/support/written-repository.ts";
 import { objectOf } from "../packs/pack-writer.ts";
+import { encodeTrimmedPack, nextGenerationName, packBytesOf } from "../packs/trimmed-pack.ts";
 import { verifyRepository } from "./verify-repository.ts";
 
 const chunk = entryV2({ name: "$O.b.C.id", sequence: 1, time: 1n, payload: "content" });
@@ -35,6 +36,15 @@ describe("the verification of a metadata piece", () => {
     const { written, piece, damages } = await backUp();
     await written.change(objectOf(piece.pack), (bytes) => bytes.fill(0, piece.offset, piece.offset + 8));
     assert.deepEqual(await damages(1), [{ offsets: [piece.offset], streams: [] }]);
+  });
+
+  it("accepts that the prune of an earlier release has trimmed it away", async () => {
+    const { written, piece, damages } = await backUp();
+    const name = objectOf(piece.pack);
+    const trimmed = encodeTrimmedPack(await written.store.get(name), packBytesOf({ offset: 0, length: piece.offset }));
+    await written.store.put(nextGenerationName(name, written.repository.hash), trimmed);
+    await written.store.delete(name);
+    for (const share of [0, 1]) assert.deepEqual(await damages(share), []);
   });
 
   it("finds that it is cut off without reading the pack", async () => {
