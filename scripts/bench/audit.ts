@@ -63,7 +63,7 @@ async function measureAgent(auditEvents: boolean) {
     "drill: false",
     "rpo: 15m",
     "backup: { every: 2s }",
-    `audit events: ${auditEvents}`,
+    `audit_events: ${auditEvents}`,
   ]);
   await agent.says("verification");
 

@@ -152,7 +152,7 @@ try {
   const own = Object.entries(process.env).filter(([name]) => !/^(?:NATS|RELIGHT)_/.test(name));
   const agent = spawn(
     process.execPath,
-    [join(root, "bin", "relight.js"), "agent", "--config", configuration, "--json"],
+    [join(root, "bin", "relight.js"), "agent", "--agent-config", configuration, "--json"],
     {
       env: { ...Object.fromEntries(own), NATS_SERVER: found.path, TMPDIR: scratch, XDG_STATE_HOME: scratch },
       stdio: ["ignore", "pipe", "pipe"],

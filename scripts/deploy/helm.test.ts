@@ -126,8 +126,8 @@ describe("the Helm chart", { skip }, () => {
     assert.equal(plain, "restore latest --if-exists fail --shard $(SHARD_INDEX)/1");
     assert.equal(of("drill"), `drill restore latest ${shard}`);
     assert.equal(
-      of("restore", { restore: { arguments: ["--until-seq", 1_000_000] } }),
-      `restore latest --if-exists merge --yes ${shard} --until-seq 1000000`,
+      of("restore", { restore: { arguments: ["--last-seq", 1_000_000] } }),
+      `restore latest --if-exists merge --yes ${shard} --last-seq 1000000`,
     );
     assert.equal(textOf("StatefulSet", { shards: 4, replicas: 2 }).match(/"replicas":4/g)?.length, 2);
   });
@@ -281,7 +281,7 @@ alarms: { slack: https://host/\${HOOK}, alertmanager: http://alertmanager:9093, 
 
   it("makes the objects that are switched on, each with the common labels", () => {
     const on = { enabled: true };
-    const page = "page: { Sign_In: users, behind proxy: https://a.example }";
+    const page = "web: { Users_File: users, public_url: https://a.example }";
     const values = {
       networkPolicy: on,
       serviceMonitor: on,
@@ -326,7 +326,7 @@ alarms: { slack: https://host/\${HOOK}, alertmanager: http://alertmanager:9093, 
     const file = parseAllDocuments(stdout)
       .find((document) => document.has("data"))
       ?.getIn(["data", "relight.yaml"]);
-    const expected = `${inBucket}lose at most: 5m\nretention: { keep last: 10000000 }\ntargets: { ORDERS: { priority: 2000000 } }`;
+    const expected = `${inBucket}rpo: 5m\nretention: { keep_last: 10000000 }\ntargets: { ORDERS: { priority: 2000000 } }`;
     assert.deepEqual(settingsIn(String(file)), settingsIn(fileOf({ configuration: expected })));
   });
 
@@ -346,9 +346,9 @@ alarms: { slack: https://host/\${HOOK}, alertmanager: http://alertmanager:9093, 
   it("understands both spellings of a key, and never adds the other one", () => {
     const spellings = [
       {
-        "system creds": "s",
-        "all accounts": false,
-        page: { "sign in": "u", certificate: "c", "certificate key": "k" },
+        system_creds: "s",
+        all_accounts: false,
+        web: { users_file: "u", tls_cert: "c", tls_key: "k" },
       },
       { system_creds: "s", all_accounts: false, web: { users_file: "u", tls_cert: "c", tls_key: "k" } },
     ];
@@ -467,10 +467,10 @@ alarms: { slack: https://host/\${HOOK}, alertmanager: http://alertmanager:9093, 
 
   it("takes the values that relight setup writes, which hold no secret", () => {
     const values = valuesText(
-      `${inBucket}token: hush\npassword file: /home/a/password\nalarms: { slack: "https://h/hush" }\n`,
+      `${inBucket}token: hush\npassword_file: /home/a/password\nalarms: { slack: "https://h/hush" }\n`,
     );
     assert.doesNotMatch(values, /hush/);
-    assert.match(fileOf(parse(values)), /token: \$SECRET_TOKEN\npassword file: password-file\n/);
+    assert.match(fileOf(parse(values)), /token: \$SECRET_TOKEN\npassword_file: password-file\n/);
   });
 
   it("refuses values that it does not know", () => assertRefused({ replica: 2 }, /replica/));

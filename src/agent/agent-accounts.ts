@@ -42,7 +42,7 @@ export class AgentAccounts implements AsyncDisposable {
   /** Sessions whose account has told its name. */
   readonly #named = new WeakSet<Session>();
 
-  /** With `all accounts` there is none until {@link follow} is called. */
+  /** With `all_accounts` there is none until {@link follow} is called. */
   constructor({ accounts, site }: Connections) {
     const users = site?.allAccounts ? [] : accounts.map(userOf);
     this.#access = new GivenUsers({ users, systemOnDemand: configuredSystemLogin({ site }) });

@@ -16,7 +16,7 @@ const targetMs = 9_000;
 async function startAgent({ server }: RepositoryStory): Promise<{ agent: AgentProcess; port: number }> {
   const [port = 0] = await freePorts(1);
   const settings = [`server: ${server.server.url}`, "repository: repository", `listen: ${port}`];
-  const targets = ["drill: false", "verify: false", "retention: false", `lose at most: ${targetMs / 1_000}s`];
+  const targets = ["drill: false", "verify: false", "retention: false", `rpo: ${targetMs / 1_000}s`];
   return { agent: new AgentProcess(server.directory, server.path("relight.yaml"), [...settings, ...targets]), port };
 }
 

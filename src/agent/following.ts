@@ -18,7 +18,7 @@ import { targetsOf } from "./named-targets.ts";
 
 /** Backups may come every few seconds, which would leave as many merged objects. */
 const mergeEveryMs = 4 * 60_000;
-/** A quiet stream is confirmed in the repository when this share of its `lose at most` has passed. */
+/** A quiet stream is confirmed in the repository when this share of its `rpo` has passed. */
 const confirmedAfter = 0.35;
 /** While something cannot be followed, the pause between the backups that try to fix it grows. */
 const retryMs = { first: 4_000, most: 60_000 };
@@ -35,7 +35,7 @@ export interface FollowingBackups {
   readonly lookAround: (signal: AbortSignal) => Promise<void>;
 }
 
-/** Follows the streams with a strict `lose at most` between the agent's backups. */
+/** Follows the streams with a strict `rpo` between the agent's backups. */
 export class Following {
   readonly #context: JobContext;
   /** Undefined if no stream is followed. */

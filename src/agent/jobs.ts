@@ -6,7 +6,7 @@ import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import type { JobContext, JobName } from "./job-context.ts";
 import { elapsedMs } from "./log-details.ts";
 
-/** The pause after a failure of the repository. A strict `lose at most` shortens it. */
+/** The pause after a failure of the repository. A strict `rpo` shortens it. */
 const againAfterMs = 30_000;
 
 /** After its signal is aborted, an error is no failure. */

@@ -27,7 +27,7 @@ const againMs = 30_000;
 /** A long run stores its position this often. */
 const storeEveryMs = 60_000;
 
-/** Runs `verify replicas`. The position and the findings are in one report, from which any agent continues. */
+/** Runs `verify_replicas`. The position and the findings are in one report, from which any agent continues. */
 export class ReplicaWatch {
   readonly #context: JobContext;
   readonly #settings: ReplicaSettings;

@@ -219,7 +219,7 @@ export class RepositoryView {
     return nextAlarms(open, this.observeAlarms(open)).lasting;
   }
 
-  /** `open` may be newer than the stored alarms. A stalled stream wakes nobody before its `lose at most` is used up. */
+  /** `open` may be newer than the stored alarms. A stalled stream wakes nobody before its `rpo` is used up. */
   observeAlarms(open: readonly RaisedAlarm[]): AlarmObservation {
     const repository = this.#trouble && failureOf(this.#trouble);
     const failures = this.failures && { ...this.failures, repository, last: this.#lastFailure };

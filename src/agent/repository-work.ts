@@ -30,7 +30,7 @@ export class RepositoryWork {
   readonly #size: SizeMeter;
   /** Undefined without a user of the system account. */
   readonly #watch: ClusterWatch | undefined;
-  /** Undefined without `verify replicas`. */
+  /** Undefined without `verify_replicas`. */
   readonly #replicas: ReplicaWatch | undefined;
   #loops: readonly (Promise<void> | undefined)[] = [];
   #hasToldOfRules = false;

@@ -79,7 +79,7 @@ async function prepareScheduler(
 describe("a scheduler of the agent", { concurrency: true }, () => {
   it("backs up when somebody asks, long before the next backup is due", async () => {
     await using story = await startStory();
-    await using prepared = await prepareScheduler(story, "lose at most: 1d");
+    await using prepared = await prepareScheduler(story, "rpo: 1d");
     await prepared.runUntil(/^backup: /m);
     const { scheduler } = prepared;
     await eventually(() => assert.equal(scheduler.backups.isRunning, false));
@@ -96,7 +96,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     await using story = await startStory();
     const targetPort = Number(new URL(story.server.server.url).port);
     await using proxy = await TcpProxy.start({ targetPort });
-    await using prepared = await prepareScheduler(story, "lose at most: 1d\naudit events: false", undefined, proxy.url);
+    await using prepared = await prepareScheduler(story, "rpo: 1d\naudit_events: false", undefined, proxy.url);
     const { view, accounts, signal } = prepared.context;
     await prepared.runUntil(/^backup: /m);
     await eventually(() => assert.equal(prepared.scheduler.backups.isRunning, false));
@@ -117,7 +117,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     const { nc } = story.server;
     await createStream(nc, { name: "KV_CONF", subjects: ["$KV.CONF.>"], max_msgs_per_subject: 1 });
     for (let key = 0; key < 20; key++) await nc.request(`$KV.CONF.${key}`, "value");
-    await using prepared = await prepareScheduler(story, `lose at most: 1d\nalarms: {webhook: "${hooks.url}"}`);
+    await using prepared = await prepareScheduler(story, `rpo: 1d\nalarms: {webhook: "${hooks.url}"}`);
     await prepared.runUntil(/^backup: /m);
     // Relight's own requests raise no alarm, so these come from another client.
     await using application = await connect({ servers: story.server.server.url });
@@ -128,7 +128,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
 
   it("repeats a requested backup that has waited for the cluster", async (test) => {
     await using story = await startStory();
-    await using prepared = await prepareScheduler(story, "lose at most: 1d");
+    await using prepared = await prepareScheduler(story, "rpo: 1d");
     await prepared.runUntil(/^backup: /m);
     const { scheduler, context } = prepared;
     await eventually(() => assert.equal(scheduler.backups.isRunning, false));
@@ -173,7 +173,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     await using story = await startStory();
     const { promise: released, resolve: release } = Promise.withResolvers<void>();
     let hangs = false;
-    await using scheduler = await prepareScheduler(story, "lose at most: 10s", (_, work) =>
+    await using scheduler = await prepareScheduler(story, "rpo: 10s", (_, work) =>
       hangs ? released.then(work) : work(),
     );
     await scheduler.runUntil(/retention: /);
@@ -186,7 +186,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
 
   it("raises an alarm if it could never read the repository", async () => {
     await using story = await startStory();
-    await using scheduler = await prepareScheduler(story, "lose at most: 10s", async ({ name }, work) => {
+    await using scheduler = await prepareScheduler(story, "rpo: 10s", async ({ name }, work) => {
       if (name.startsWith("snapshots/")) throw new RelightError("STORE_DENIED", "denied");
       return await work();
     });
@@ -209,7 +209,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
 
   it("RP-72 backs up although no report can be written, and says what that costs", async () => {
     await using story = await startStory();
-    await using scheduler = await prepareScheduler(story, "lose at most: 10s", async ({ kind, name }, work) => {
+    await using scheduler = await prepareScheduler(story, "rpo: 10s", async ({ kind, name }, work) => {
       if (kind === "put" && name.startsWith("reports/")) throw new RelightError("STORE_DENIED", "denied");
       return await work();
     });
@@ -291,7 +291,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
       await new Backups(scheduler.context, () => {}).run(scheduler.context.accounts.all);
       return hooks.calls.length;
     };
-    assert.equal(await beatsAfter("streams: ODRERS"), 0);
+    assert.equal(await beatsAfter("include: ODRERS"), 0);
     assert.equal(await beatsAfter(""), 1);
     await createStream(story.server.nc, { name: "OTHER" });
     await story.server.session.api.deleteStream("ORDERS");

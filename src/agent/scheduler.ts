@@ -30,7 +30,7 @@ export class Scheduler implements AgentWork {
   readonly #following: Following;
   readonly #probe: ServerProbe;
   readonly #outages: OutageWatch;
-  /** Undefined with `audit events: false`. */
+  /** Undefined with `audit_events: false`. */
   readonly #purges: PurgeWatch | undefined;
   /** Undefined without a user of the system account. */
   readonly #site: SiteWatch | undefined;

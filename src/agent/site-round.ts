@@ -6,7 +6,7 @@ import { streamMatcher, type Targets } from "../repository/reports/targets.ts";
 import type { AgentAccount, AgentAccounts } from "./agent-accounts.ts";
 import { isAccessRefusal } from "./site-faults.ts";
 
-/** What a round of backups knows with `all accounts`. */
+/** What a round of backups knows with `all_accounts`. */
 export interface RoundSite {
   /** Set if the system account could not be asked. */
   readonly failed: readonly FailedAccount[];

@@ -26,10 +26,10 @@ import { withIdentities } from "./named-targets.ts";
 import { isOutage, lastingMs, nextFaults } from "./site-faults.ts";
 import type { RoundSite } from "./site-round.ts";
 
-/** Without `all accounts`, no backup needs the survey, which asks every server for every stream. */
+/** Without `all_accounts`, no backup needs the survey, which asks every server for every stream. */
 const surveyMs = 60_000;
 
-/** Asks the system account which accounts there are. With `all accounts`, it gives the agent those with streams. */
+/** Asks the system account which accounts there are. With `all_accounts`, it gives the agent those with streams. */
 export class SiteWatch implements RoundSite, AsyncDisposable {
   readonly #context: JobContext;
   readonly #isWhole: boolean;

@@ -42,7 +42,7 @@ export async function trySurvey(context: Context, settings: AgentSettings): Prom
   }
 }
 
-/** The end of a sentence about the accounts that an agent without `all accounts` would raise an alarm for. Pure. */
+/** The end of a sentence about the accounts that an agent without `all_accounts` would raise an alarm for. Pure. */
 export function uncoveredAccountsText(
   site: SiteFacts | undefined,
   targets: AgentSettings["targets"],

@@ -15,7 +15,7 @@ import { userLine } from "../web/server/access/passwords.ts";
 import type { JobDocument, RestorePlanDocument } from "../web/server/api.ts";
 
 const anyKey = /A[A-Z2-7]{55}/;
-const allAccounts = ["all accounts: true", "signing keys: nkeys"];
+const allAccounts = ["all_accounts: true", "signing_keys: nkeys"];
 
 async function startSite(choices: SiteChoices) {
   const stack = new AsyncDisposableStack();
@@ -24,7 +24,7 @@ async function startSite(choices: SiteChoices) {
   const file = join(site.directory, "relight.yaml");
   const relight = (...args: string[]) => runRelight(site.directory, args);
   await relight("init", "-r", repository, "--no-encryption");
-  const usual = [`server: ${site.url}`, "system creds: sys.creds", "repository: repository", "listen: 0"];
+  const usual = [`server: ${site.url}`, "system_creds: sys.creds", "repository: repository", "listen: 0"];
   const start = (more: readonly string[], path = file): AgentProcess =>
     stack.use(
       new AgentProcess(site.directory, path, [
@@ -50,7 +50,7 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     await using story = await startSite({ accounts: ["SHOP", { name: "TMP", key: "none" }] });
     const { site } = story;
     for (const path of ["SHOP/ORDERS", "TMP/JUNK"] as const) await addStream(site, path, 5);
-    const targets = ['exclude: ["TMP/*"]', "lose at most: 10m", 'targets: {"NEW*/*": {lose at most: 30s}}'];
+    const targets = ['exclude: ["TMP/*"]', "rpo: 10m", 'targets: {"NEW*/*": {rpo: 30s}}'];
     const agent = story.start([...allAccounts, ...targets]);
     await story.isSafe("SHOP/ORDERS 5");
     await site.addAccount("NEWS");
@@ -63,7 +63,7 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     assert.deepEqual([state, headline[0]], ["wrong", "Account BANK cannot be backed up."]);
     assert.match(headline.join(" "), /Unprotected: BANK\/LEDGER/);
     assert.doesNotMatch(headline.join(" "), /\bprotected/);
-    const checked = await story.relight("agent", "--config", story.file, "--check");
+    const checked = await story.relight("agent", "--agent-config", story.file, "--check");
     assert.match(checked.stdout, /will back up 2 streams in NEWS and SHOP\nFAILED {2}account BANK: no signing key/);
     await writeSeed(site.signingKeys, bank.signingKey);
     await story.isSafe("BANK/LEDGER 3", "NEWS/FEED 2", "SHOP/ORDERS 5");
@@ -79,8 +79,8 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     await using story = await startSite({ accounts: names.map((name) => ({ name, key: "none" as const })) });
     const { site } = story;
     for (const name of names) await addStream(site, `${name}/ORDERS`, 5);
-    const command = `credentials command: cat "${site.directory}/$1.creds"`;
-    const agent = story.start([...allAccounts, command, "lose at most: 1m"]);
+    const command = `credentials_command: cat "${site.directory}/$1.creds"`;
+    const agent = story.start([...allAccounts, command, "rpo: 1m"]);
     await agent.says("alarm", /^cannot access or back up 3 accounts \(A, B and C\)/);
     for (const name of names) await site.credsFile(name);
     await agent.says("alarm-ended", /cannot access/);
@@ -99,7 +99,7 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     const { site } = story;
     for (const path of ["SHOP/ORDERS", "BANK/ORDERS"] as const) await addStream(site, path, 5);
     writeFileSync(join(site.directory, "users"), await userLine("alice", "correct horse"));
-    const agent = story.start([...allAccounts, "lose at most: 1m", "page: {sign in: users, allow: [restore]}"]);
+    const agent = story.start([...allAccounts, "rpo: 1m", "web: {users_file: users, allow: [restore]}"]);
     const undo = async (how: (hint: string) => Promise<void>): Promise<void> => {
       await story.isSafe("BANK/ORDERS 5", "SHOP/ORDERS 5");
       const seen = agent.lines.length;
@@ -176,9 +176,9 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     const { site, file } = story;
     for (const path of ["SHOP/ORDERS", "SHOP/leaf/TILL"] as const) await addStream(site, path, 1);
     const check = async (name: string): Promise<string> => {
-      const usual = [`server: ${site.url}`, "system creds: sys.creds", "repository: repository", ...allAccounts];
-      writeFileSync(file, [...usual, `streams: [${name}]`, "exclude: [SHOP/TILL]"].join("\n"));
-      return (await story.relight("agent", "--config", file, "--check")).stdout;
+      const usual = [`server: ${site.url}`, "system_creds: sys.creds", "repository: repository", ...allAccounts];
+      writeFileSync(file, [...usual, `include: [${name}]`, "exclude: [SHOP/TILL]"].join("\n"));
+      return (await story.relight("agent", "--agent-config", file, "--check")).stdout;
     };
     assert.match(
       await check("SHOP/ORDERS"),
@@ -192,7 +192,7 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     const { site } = story;
     for (const path of ["SHOP/ORDERS", "SHOP/leaf/TILL", "BANK/A", "BANK/B"] as const) await addStream(site, path, 1);
     const agents = ["0/2", "1/2"].map((shard, index) =>
-      story.start([...allAccounts, "lose at most: 1m", `shard: ${shard}`], `${story.file}.${index}`),
+      story.start([...allAccounts, "rpo: 1m", `shard: ${shard}`], `${story.file}.${index}`),
     );
     const alarms = (): readonly string[] =>
       agents.flatMap(({ lines }) => lines.filter(({ type }) => type === "alarm").map(({ text }) => text));

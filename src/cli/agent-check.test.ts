@@ -14,7 +14,7 @@ describe("relight agent --check", () => {
     await createStream(server.nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
     const check = async (...lines: readonly string[]): Promise<RelightRun> => {
       writeFileSync(server.path("relight.yaml"), `${lines.join("\n")}\nlisten: 127.0.0.1:0\n`);
-      return await runRelight(server.directory, ["agent", "--config", server.path("relight.yaml"), "--check"]);
+      return await runRelight(server.directory, ["agent", "--agent-config", server.path("relight.yaml"), "--check"]);
     };
     const account = `server: ${server.server.url}`;
     const good = await check(account, "repository: repository");
@@ -25,7 +25,7 @@ describe("relight agent --check", () => {
       good.stdout,
       /backup: runs every 5 minutes\n.*retention: runs every day and keeps all backups for 2 days/s,
     );
-    const nothing = await check(account, "repository: elsewhere", "streams: ORDRES");
+    const nothing = await check(account, "repository: elsewhere", "include: ORDRES");
     assert.equal(nothing.code, 3, nothing.stdout);
     assert.match(
       nothing.stdout,
@@ -52,9 +52,9 @@ describe("relight agent --check", () => {
     await using session = await openTestSession(strict.url);
     await createStream(session.api.connection, { name: "ORDERS" });
     const file = story.server.path("relight.yaml");
-    const lines = ["repository: repository", "listen: 0", "streams: [ORDERS, PAYMNTS]", "alarms: {subject: alarms}"];
+    const lines = ["repository: repository", "listen: 0", "include: [ORDERS, PAYMNTS]", "alarms: {subject: alarms}"];
     writeFileSync(file, [`server: ${strict.url}`, "exclude: TMP_*,LOGS", ...lines].join("\n"));
-    const { stdout } = await runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
+    const { stdout } = await runRelight(story.server.directory, ["agent", "--agent-config", file, "--check"]);
     assert.match(stdout, /FAILED {2}exclude: /);
     assert.match(stdout, /FAILED {2}stream names: no stream matches PAYMNTS\n/);
     assert.match(stdout, /FAILED {2}alarm subject: permission denied: the user cannot publish to "alarms"/);
@@ -67,7 +67,7 @@ describe("relight agent --check", () => {
     const file = story.server.path("relight.yaml");
     const names = ["include: [ORDERS]", "exclude: A,B", "targets: {ORDERS: {retention: {keep_within: 30d}}}"];
     writeFileSync(file, [`server: ${strict.url}`, "repository: repository", "listen: 0", ...names].join("\n"));
-    const { stdout, stderr } = await runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
+    const { stdout, stderr } = await runRelight(story.server.directory, ["agent", "--agent-config", file, "--check"]);
     assert.match(stdout + stderr, /FAILED {2}\S+: authentication failed/);
     assert.doesNotMatch(stdout, /no stream|streams excluded/);
   });
@@ -82,7 +82,7 @@ describe("relight agent --check", () => {
     const file = story.server.path("relight.yaml");
     const check = (...lines: readonly string[]): Promise<RelightRun> => {
       writeFileSync(file, [`server: ${strict.url}`, "repository: repository", "listen: 0", ...lines].join("\n"));
-      return runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
+      return runRelight(story.server.directory, ["agent", "--agent-config", file, "--check"]);
     };
     const all = await check();
     assert.match(all.stdout, /FAILED {2}\S+: the user lacks permission to publish to "\$JS.API.CONSUMER.LIST.SECRET"/);

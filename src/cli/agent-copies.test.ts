@@ -18,7 +18,7 @@ describe("relight agent with further repositories", () => {
     await story.publish("ORDERS", 20);
     const [port = 0] = await freePorts(1);
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), [
-      ...[`server: ${server.server.url}`, "repository: repository", `listen: ${port}`, "lose at most: 20s"],
+      ...[`server: ${server.server.url}`, "repository: repository", `listen: ${port}`, "rpo: 20s"],
       ...["drill: {every: never}", "copies: {offsite: {repository: offsite}, lost: {repository: lost}}"],
     ]);
     // On a slow machine, a second backup comes before the copy.

@@ -14,7 +14,7 @@ it("an agent whose repository is gone puts nothing in its place, and goes on whe
   await server.fill("ORDERS", 1);
   const settings = [
     ...[`server: ${server.server.url}`, "repository: repository", "listen: 127.0.0.1:0"],
-    ...["lose at most: 10s", "drill: {every: never}"],
+    ...["rpo: 10s", "drill: {every: never}"],
   ];
   await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), settings);
   await agent.says("backup", /\(1 changed,/);
@@ -30,7 +30,7 @@ it("an agent whose repository is gone puts nothing in its place, and goes on whe
   const commands = [
     { args: ["status", "-r", store.address], exitCode: 10 },
     { args: ["backup", "-r", store.address, "-s", server.server.url], exitCode: 10 },
-    { args: ["agent", "--check", "--config", server.path("relight.yaml")], exitCode: 3 },
+    { args: ["agent", "--check", "--agent-config", server.path("relight.yaml")], exitCode: 3 },
   ];
   for (const { args, exitCode } of commands) {
     const { code, stdout, stderr } = await runRelight(server.directory, args);
@@ -62,7 +62,12 @@ it("an off-site copy whose share is unmounted gets no suggestion to create a rep
 
   renameSync(offsite, `${offsite}-away`);
   mkdirSync(offsite);
-  const { stdout } = await runRelight(server.directory, ["agent", "--check", "--config", server.path("relight.yaml")]);
+  const { stdout } = await runRelight(server.directory, [
+    "agent",
+    "--check",
+    "--agent-config",
+    server.path("relight.yaml"),
+  ]);
   assert.match(stdout, /no repository found at \S+offsite\s+Check .* is mounted/s);
   assert.doesNotMatch(stdout, /relight init/);
 });

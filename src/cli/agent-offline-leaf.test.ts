@@ -48,12 +48,12 @@ describe("an agent with an offline leaf node", () => {
         const startAgent = (...settings: string[]): AgentProcess =>
           new AgentProcess(home, join(home, "relight.yaml"), [
             "context: app.json",
-            "system context: sys.json",
-            "all accounts: true",
+            "system_context: sys.json",
+            "all_accounts: true",
             "repository: repository",
             "listen: 0",
             "drill: false",
-            "lose at most: 24h",
+            "rpo: 24h",
             "backup: {every: 1s}",
             `heartbeat: ${heartbeat.url}`,
             ...settings,
@@ -79,7 +79,7 @@ describe("an agent with an offline leaf node", () => {
         );
 
         // The new agent has never seen the leaf node, and its target names the account without a domain.
-        await using strictAgent = startAgent('targets: {"APP/EVENTS": {lose at most: 5s}}');
+        await using strictAgent = startAgent('targets: {"APP/EVENTS": {rpo: 5s}}');
         await strictAgent.says("alarm", /APP@edge.* has not been backed up .*5 s/);
         const callsAtAlarm = heartbeat.calls.length;
         for (let run = 0; run < 2; run++) await strictAgent.says("backup-failed", /APP@edge/, strictAgent.lines.length);

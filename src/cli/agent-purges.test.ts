@@ -147,7 +147,7 @@ it("without the permission, backups continue, and the checks say what to grant",
     assert.match(stdout, grant);
   }
 
-  const silent = queue.startAgent("audit events: false");
+  const silent = queue.startAgent("audit_events: false");
   await silent.says("working");
   assert.doesNotMatch((await silent.stop()).stdout + (await queue.relight("agent", "--check")).stdout, grant);
 });

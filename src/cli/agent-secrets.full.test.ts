@@ -42,33 +42,33 @@ describe("a marked secret in every place that takes one", () => {
       writeFileSync(join(home, "secret"), `alice:${mark}\n${mark}`);
       writeFileSync(join(home, "context.json"), `{"url": "${nats}", "password": ${mark}}`);
       const wrong: readonly Readonly<Record<string, string>>[] = [
-        { server: `ops:a@${mark}@${nats},nats://${mark}@${nats}`, "password command": `echo ${mark} >&2; false` },
+        { server: `ops:a@${mark}@${nats},nats://${mark}@${nats}`, password_command: `echo ${mark} >&2; false` },
         { server: `nats://ops:${mark},x@${nats}`, repository: `s3://key:a/${mark}@bucket` },
         { server: `nats://ops:${mark},x@${nats}` },
         { server: `nats://ops:a/${mark}@${nats}` },
         { server: nats, user: "ops", password: mark },
-        { server: nats, token: mark, "tls cert": "secret", "tls key": "secret" },
+        { server: nats, token: mark, tls_cert: "secret", tls_key: "secret" },
         { creds: "secret", identity: "secret" },
-        { "system context": "context.json" },
-        { repository: "s3://bucket", "s3 endpoint": `http://key:${mark}@${web}`, page: "{sign in: secret}" },
-        { "password file": "secret", page: "{certificate: secret, certificate key: secret}" },
+        { system_context: "context.json" },
+        { repository: "s3://bucket", s3_endpoint: `http://key:${mark}@${web}`, web: "{users_file: secret}" },
+        { password_file: "secret", web: "{tls_cert: secret, tls_key: secret}" },
         {
-          "s3 endpoint": `key:${mark}@${web}`,
+          s3_endpoint: `key:${mark}@${web}`,
           heartbeat: "$MARKED",
-          page: `{behind proxy: "https://o:${mark}@${web}"}`,
+          web: `{public_url: "https://o:${mark}@${web}"}`,
         },
         {
-          alarms: `{slack: ${web}/${mark}, webhook: {url: "${hooks.url}", token: "é${mark}", password file: ${mark}}}`,
+          alarms: `{slack: ${web}/${mark}, webhook: {url: "${hooks.url}", token: "é${mark}", password_file: ${mark}}}`,
         },
         { alarms: `{webhook: {url: "${hooks.url}", headers: {X-Key: "${mark}\\n2"}, token file: secret}}` },
-        { "password command": `|${mark}` },
+        { password_command: `|${mark}` },
         { alarms: `{slack: "http://ops:${mark}@${web}/302/${mark}?to=/${mark}"}`, heartbeat: `${hooks.url}/${mark}` },
       ];
       for (const keys of wrong) {
-        const usual = { server: `nats://${mark}@${nats}`, repository: "locked", "password command": `echo ${mark}` };
+        const usual = { server: `nats://${mark}@${nats}`, repository: "locked", password_command: `echo ${mark}` };
         const lines = Object.entries({ ...usual, listen: "127.0.0.1:0", ...keys }).map((pair) => pair.join(": "));
         writeFileSync(join(home, "relight.yaml"), lines.join("\n"));
-        const args = ["agent", "--check", "--json", "--config", join(home, "relight.yaml")];
+        const args = ["agent", "--check", "--json", "--agent-config", join(home, "relight.yaml")];
         const { code, stdout, stderr } = await runRelight(home, args);
         assert.notEqual(code, 0);
         assertHidden(stdout + stderr);
@@ -93,10 +93,10 @@ describe("a marked secret in every place that takes one", () => {
       writeFileSync(join(home, "users"), user);
       const [port] = await freePorts(1);
       await using agent = new AgentProcess(home, join(home, "relight.yaml"), [
-        ...[`server: ${withUser(server.url)}`, "repository: main", `password command: echo ${mark}`],
-        ...[`listen: 127.0.0.1:${port}`, "page: {sign in: users, allow: restore}", "drill: {every: never}"],
-        ...["copies:", `  near: {repository: near, password command: "echo ${mark}; false"}`],
-        `  far: {repository: "s3://bucket", s3 endpoint: "${withUser(hooks.url)}/403"}`,
+        ...[`server: ${withUser(server.url)}`, "repository: main", `password_command: echo ${mark}`],
+        ...[`listen: 127.0.0.1:${port}`, "web: {users_file: users, allow: restore}", "drill: {every: never}"],
+        ...["copies:", `  near: {repository: near, password_command: "echo ${mark}; false"}`],
+        `  far: {repository: "s3://bucket", s3_endpoint: "${withUser(hooks.url)}/403"}`,
         ...["alarms:", `  slack: [${hooks.url}/${mark}, ${hooks.url}/404/${mark}]`],
         `  alertmanager: ${withUser(hooks.url)}`,
         `  webhook: {url: "${hooks.url}/plain", token: $MARKED, headers: {X-Key: ${mark}}}`,

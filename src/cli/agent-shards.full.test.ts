@@ -40,7 +40,7 @@ async function startShards(more: readonly string[]) {
 
 describe("shards of agents", { concurrency: true }, () => {
   it("send one alarm for the dead shard that used to send them, and its standby ends it", async () => {
-    await using site = await startShards(["lose at most: 45s"]);
+    await using site = await startShards(["rpo: 45s"]);
     const first = site.start("0/3");
     await first.says("working", /for all shards/);
     const others = [site.start("1/3"), site.start("2/3")];
@@ -66,7 +66,7 @@ describe("shards of agents", { concurrency: true }, () => {
   });
 
   it("raise no alarm while their number goes up and down, one agent at a time", async () => {
-    await using site = await startShards(["lose at most: 2m"]);
+    await using site = await startShards(["rpo: 2m"]);
     const agents = [site.start("0/1")];
     await site.isSafeWith(undefined);
     for (const count of [3, 2, 1]) {
@@ -83,7 +83,7 @@ describe("shards of agents", { concurrency: true }, () => {
   });
 
   it("all back up when somebody asks on the page of a standby", async () => {
-    await using site = await startShards(["lose at most: 30d", "page: {sign in: users, allow: [backup]}"]);
+    await using site = await startShards(["rpo: 30d", "web: {users_file: users, allow: [backup]}"]);
     const { story } = site;
     writeFileSync(story.server.path("users"), await userLine("alice", "correct horse"));
     for (const shard of ["0/2", "1/2"]) await site.start(shard).says("backup");

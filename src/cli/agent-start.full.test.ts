@@ -16,7 +16,7 @@ it("an agent that starts without its repository serves the page, raises an alarm
   const file = server.path("relight.yaml");
   const settings = [
     ...[`server: ${server.server.url}`, "repository: repository", "listen: 127.0.0.1:0"],
-    ...["lose at most: 10s", "drill: false", `alarms: {webhook: "${hooks.url}"}`],
+    ...["rpo: 10s", "drill: false", `alarms: {webhook: "${hooks.url}"}`],
   ];
   await using first = new AgentProcess(server.directory, file, settings);
   await first.says("backup");
@@ -41,7 +41,7 @@ it("an agent that starts without its repository serves the page, raises an alarm
   assert.equal(await statusOf("api/backups", "POST"), 403, "a page without rights has made a backup");
 
   agent.configure(settings.with(1, "repository: mistyped"));
-  assert.equal((await runRelight(server.directory, ["agent", "--config", file])).code, 10);
+  assert.equal((await runRelight(server.directory, ["agent", "--agent-config", file])).code, 10);
 });
 
 const json = { body: "{}", headers: { "content-type": "application/json" } };

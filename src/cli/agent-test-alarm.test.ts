@@ -17,7 +17,7 @@ async function agent(keys: object, ...args: readonly string[]): Promise<RelightR
     const file = join(home, "other.yaml");
     writeFileSync(join(home, "token"), "from-file\n");
     writeFileSync(file, JSON.stringify({ server: `nats://127.0.0.1:${closed}`, repository: "none", ...keys }));
-    return await runRelight(home, ["agent", ...args, "--config", file]);
+    return await runRelight(home, ["agent", ...args, "--agent-config", file]);
   });
 }
 

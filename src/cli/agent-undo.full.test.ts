@@ -24,7 +24,7 @@ it("the command in an alarm ends it, and the agent logs the restore and raises n
   const [port = 0] = await freePorts(1);
   const settings = [`server: ${server.server.url}`, "repository: repository", `listen: ${port}`];
   // The longest RPO that is followed. An undo that outlasts the RPO rightly raises an alarm.
-  const often = ["lose at most: 59s", "backup: {every: 3s}", "drill: {every: never}"];
+  const often = ["rpo: 59s", "backup: {every: 3s}", "drill: {every: never}"];
   await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), [...settings, ...often]);
   const followHint = async (text: RegExp): Promise<void> => {
     const seen = agent.lines.findLastIndex(({ type }) => type === "alarm-ended") + 1;

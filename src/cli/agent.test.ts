@@ -22,10 +22,10 @@ describe("relight agent", () => {
     await story.publish("ORDERS", 20);
     const [port = 0] = await freePorts(1);
     const settings = [
-      ...[`server: ${server.server.url}`, "repository: repository", `listen: ${port}`, "lose at most: 20s"],
+      ...[`server: ${server.server.url}`, "repository: repository", `listen: ${port}`, "rpo: 20s"],
       ...[`heartbeat: ${hooks.url}/beat`, "drill: {every: never}"],
       // The test's own restores come and go, which would count as a loss.
-      "streams: ORDERS",
+      "include: ORDERS",
       ...["alarms:", `  slack: ${hooks.url}/slack`, `  alertmanager: ${hooks.url}/am`, "  subject: told"],
     ];
     // On a slow machine, alarms about late backups come and go beside the one that this test is about.

@@ -28,8 +28,8 @@ function startAgent({ server }: BucketStory, s3: UnrulyS3, ...more: readonly str
   return new AgentProcess(server.directory, server.path("relight.yaml"), [
     `server: ${server.server.url}`,
     `repository: s3://${s3.bucket}/nats`,
-    `s3 endpoint: ${s3.endpoint}`,
-    ...["listen: 127.0.0.1:0", "drill: false", "lose at most: 10s"],
+    `s3_endpoint: ${s3.endpoint}`,
+    ...["listen: 127.0.0.1:0", "drill: false", "rpo: 10s"],
     ...more,
   ]);
 }
@@ -45,7 +45,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     const copy = `s3://${s3.bucket}/copy`;
     await story.run(0, `init --no-encryption -r ${copy} --s3-endpoint ${s3.endpoint}`);
     // At a shorter interval, the agent would never be idle on a busy machine.
-    const copies = `copies: {far: {repository: "${copy}", s3 endpoint: "${s3.endpoint}", every: 8s}}`;
+    const copies = `copies: {far: {repository: "${copy}", s3_endpoint: "${s3.endpoint}", every: 8s}}`;
     await using agent = startAgent(story, s3, "verify: {every: 8s}", copies);
     for (const place of ["the repository", "the copy far"]) {
       assert.match((await agent.says("alarm", new RegExp(`will delete all backups in ${place}`))).text, rule);
@@ -53,7 +53,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
 
     const checked = await runRelight(story.server.directory, [
       "agent",
-      "--config",
+      "--agent-config",
       story.server.path("relight.yaml"),
       "--check",
     ]);

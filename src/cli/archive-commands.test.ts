@@ -192,9 +192,9 @@ describe("relight archive", () => {
       "--to",
       "dir-for-server",
       "2.9",
-      "--rename",
+      "--as",
       "OTHER",
-      "--until-seq",
+      "--last-seq",
       "20",
     );
     const report = inspectArchive(archiveIn(at("part")));
@@ -209,7 +209,7 @@ describe("relight archive", () => {
     assert.equal((await json("archive-verify", "verify", at("part"))).code, 0);
     assert.equal((await json("archive-edit", "convert", at("v1"), at("MIXED.tgz"), "--to", "tgz")).code, 0);
     assert.match((await run("info", at("MIXED.tgz"))).stdout, /Messages: 53/);
-    const bucket = await json("archive-edit", "convert", at("kv"), at("kv2"), "--rename", "KV_NEW");
+    const bucket = await json("archive-edit", "convert", at("kv"), at("kv2"), "--as", "KV_NEW");
     assert.match(JSON.stringify(bucket.lines[0]?.notes), /\$KV\.BUCKET\.> are renamed to \$KV\.NEW\.>/);
     assert.ok(readMessages(archiveIn(at("kv2"))).every(({ subject }) => subject.startsWith("$KV.NEW.")));
     for (const name of ["as-v1", "back", "part", "kv2", "MIXED.tgz"]) rmSync(at(name), { recursive: true });
@@ -247,10 +247,10 @@ describe("relight archive", () => {
       ["edit", at("v1"), at("x"), "--payload-match", "("],
       ["convert", at("v1"), at("x"), "2.10"],
       ["convert", at("v1"), at("x"), "--to", "dir-for-server"],
-      ["convert", at("v1"), at("x"), "--rename", "a.b"],
+      ["convert", at("v1"), at("x"), "--as", "a.b"],
       ["convert", at("v1"), at("x"), "--storage", "memory", "--to", "v1"],
       ["convert", at("v1"), at("x"), "--subject-map", "a.*:b.$2"],
-      ["convert", at("v1"), at("x"), "--from-seq", "20", "--until-seq", "10"],
+      ["convert", at("v1"), at("x"), "--first-seq", "20", "--last-seq", "10"],
       ["edit", at("v1"), at("x"), "--after", "1h", "--before", "2h"],
       ["ls", at("v1"), "--first-seq", "20", "--last-seq", "10"],
     ]) {
@@ -353,10 +353,10 @@ describe("relight archive", () => {
       [planned.code, planned.lines[0]?.status, readdirSync(at("store", "jetstream"))],
       [0, "planned", []],
     );
-    const done = await json("archive-extract", "extract", at("v2"), at("store"), "--name", "OTHER");
+    const done = await json("archive-extract", "extract", at("v2"), at("store"), "--as", "OTHER");
     assert.deepEqual([done.code, done.lines[0]?.stream], [0, "OTHER"]);
     assert.ok(existsSync(at("store", "jetstream", "$G", "streams", "OTHER", "msgs", "1.blk")));
-    const again = await json("archive-extract", "extract", at("v2"), at("store"), "--name", "OTHER");
+    const again = await json("archive-extract", "extract", at("v2"), at("store"), "--as", "OTHER");
     assert.equal(again.code, 1);
     rmSync(at("store"), { recursive: true });
   });

@@ -124,7 +124,7 @@ describe("relight archive convert of an account's backup", () => {
     assert.deepEqual([code, (await readdir(at("rest"))).sort()], [3, ["KV_users", "ORDERS"]]);
     assert.match(stderr, /stream_KV_users\.json: not a configuration backup file/);
     assert.match(stdout, /^✓ ORDERS: 297 messages, 1 consumer, v1/m);
-    const renamed = await run("archive", "convert", at("all"), at("never"), "--rename", "X");
+    const renamed = await run("archive", "convert", at("all"), at("never"), "--as", "X");
     assert.deepEqual([renamed.code, /--as requires a single stream/.test(renamed.stderr)], [2, true]);
   });
 });

@@ -62,7 +62,7 @@ describe("relight archive with paths other than a backup's directory", () => {
       const first = String(exported[0]?.seq);
       assert.equal((await run("cat", file, first)).stdout, (await run("cat", at(name), first)).stdout);
     }
-    const made = await run("convert", at("v1.s2"), at("made"), "--to", "v2", "--rename", "OTHER");
+    const made = await run("convert", at("v1.s2"), at("made"), "--to", "v2", "--as", "OTHER");
     assert.equal(made.code, 0, made.stderr);
     assert.deepEqual(readMessages(readFileSync(at("made", "stream.arc.s2"))), contents.get("v1"));
     const config = JSON.parse(readFileSync(at("made", "backup.json"), "utf8")).config as { name: string };
@@ -111,7 +111,7 @@ describe("relight archive with paths other than a backup's directory", () => {
       "--to",
       "dir-for-server",
       "2.9",
-      "--until-seq",
+      "--last-seq",
       "20",
       "--dry-run",
     );
@@ -153,7 +153,7 @@ describe("relight archive with paths other than a backup's directory", () => {
     const planned = await run("extract", at("some"), at("store"), "--dry-run");
     assert.match(planned.stdout, /2 of 2 streams would be extracted\nNothing was changed\.\n$/);
     assert.deepEqual(readdirSync(at("store")), []);
-    assert.equal((await run("extract", at("some"), at("store"), "--name", "X")).code, 2);
+    assert.equal((await run("extract", at("some"), at("store"), "--as", "X")).code, 2);
     const first = await run("extract", at("some", "v1"), at("store"));
     assert.equal(first.code, 0, first.stderr);
     const done = await run("extract", at("some"), at("store"), "--json");

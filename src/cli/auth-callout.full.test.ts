@@ -40,7 +40,7 @@ it("a follower and an agent stay out of the account that a callout moves their u
   });
   await using agent = new AgentProcess(directory, join(directory, "relight.yaml"), [
     ...[`server: ${server.url}`, "user: bob", "password: p"],
-    ...["repository: agent", "listen: 0", "drill: false", "lose at most: 30s"],
+    ...["repository: agent", "listen: 0", "drill: false", "rpo: 30s"],
   ]);
   const bothShow = async (stream: RegExp): Promise<void> => {
     for (const relight of repositories) {

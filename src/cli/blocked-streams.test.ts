@@ -109,7 +109,7 @@ it("the notice of a killed undo ends with its cancellation, so that backups take
 it("the agent raises its alarm within seconds of the kill, long before its next backup", async () => {
   await using story = await startStory();
   const { directory, server } = story.server;
-  const settings = [`server: ${server.url}`, "repository: repository", "listen: 127.0.0.1:0", "lose at most: 1d"];
+  const settings = [`server: ${server.url}`, "repository: repository", "listen: 127.0.0.1:0", "rpo: 1d"];
   await using agent = new AgentProcess(directory, story.server.path("relight.yaml"), [
     ...settings,
     "drill: {every: never}",

@@ -194,7 +194,7 @@ describe("a cluster of several accounts", () => {
       rmSync(scene.at("ledger.json"));
       const second = await scene.goodDay("second");
       await scene.kill("n3");
-      const one = await scene.onCluster("apply", "APP", "--gone", "n3", "--release", "SHOP/*", ...second, "--yes");
+      const one = await scene.onCluster("apply", "APP", "--gone", "n3", "--allow-loss", "SHOP/*", ...second, "--yes");
       assert.equal(one.code, 3, one.stderr + one.stdout);
       assert.match(one.stdout, /SHOP\/ORDERS" was skipped because there are no credentials for account SHOP/);
       assert.match(

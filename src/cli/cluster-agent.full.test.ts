@@ -20,10 +20,10 @@ describe("an agent whose cluster is in trouble", () => {
     const repository = await Repository.init(new DiskStore(on.at("repository")), undefined);
     const servers = on.cluster.servers.slice(0, 2).map(({ url }) => url);
     writeFileSync(on.at("sys.json"), JSON.stringify({ url: servers.join(","), user: "sys", password: "sys" }));
-    const settings = [`server: ${servers.join(",")}`, "system context: sys.json", "lose at most: 60s", ...common];
+    const settings = [`server: ${servers.join(",")}`, "system_context: sys.json", "rpo: 60s", ...common];
     await using agent = new AgentProcess(on.directory, on.at("relight.yaml"), settings);
     await agent.says("backup", /\(2 changed,/);
-    const checked = await runRelight(on.directory, ["agent", "--config", on.at("relight.yaml"), "--check"]);
+    const checked = await runRelight(on.directory, ["agent", "--agent-config", on.at("relight.yaml"), "--check"]);
     assert.match(checked.stdout, /^ok +system account: .*3 servers/m);
     // A recovery on any host needs to know that after the death of n3.
     const ledger = on.at("ledger.json");

@@ -146,7 +146,7 @@ describe("relight cluster apply", () => {
   });
 
   it(
-    "saves a stream that has lost two of three replicas, and gives up an R1 stream only after --release (2.10)",
+    "saves a stream that has lost two of three replicas, and gives up an R1 stream only after --allow-loss (2.10)",
     widens,
     async () => {
       await using scene = await Scene.start("2.10.26", 5);
@@ -173,7 +173,7 @@ describe("relight cluster apply", () => {
       assert.deepEqual(done(first).slice(0, 2), ["salvage:APP/ORDERS done", "scale-down:APP/ORDERS done"]);
       assert.ok((await scene.members()).includes(home), JSON.stringify(done(first)));
 
-      const released = await scene.run("apply", ...gone, "--release", "APP/ONE");
+      const released = await scene.run("apply", ...gone, "--allow-loss", "APP/ONE");
       assert.equal(released.code, 0, released.stderr + released.stdout);
       const outcome = scene.outcome(released);
       const gaps = outcome.lossReport.inNoBackup.map(({ stream, hasNoBackup }) => [stream, hasNoBackup]);

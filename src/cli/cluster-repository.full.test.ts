@@ -60,7 +60,7 @@ describe("a cluster whose backups are in a repository", () => {
       // The agent's file names the repository of this cluster. Another address may be another cluster.
       const { url } = on.cluster.node("n1");
       await writeFile(on.at("sys.json"), JSON.stringify({ url, user: "sys", password: "sys" }));
-      const file = `server: ${url}\nsystem context: sys.json\nrepository: repository\npassword file: password\n`;
+      const file = `server: ${url}\nsystem_context: sys.json\nrepository: repository\npassword_file: password\n`;
       await writeFile(on.at("relight.yaml"), file);
       const plan = async (flags: string): Promise<string> => {
         const variables = { RELIGHT_CONFIG: on.at("relight.yaml"), RELIGHT_REPOSITORY: on.at("other") };

@@ -45,7 +45,7 @@ describe("retention commands", () => {
       ...dryRun,
       "--keep-hourly 2 --keep-daily 3 --keep-weekly 4": { hourly: 2, daily: 3, weekly: 4 },
       "--keep-monthly 5 --keep-yearly 6": { monthly: 5, yearly: 6 },
-      "--keep-within 2h --keep-moments 1h": { withinMs: 7_200_000, momentsMs: 3_600_000 },
+      "--keep-within 2h --keep-point-in-time 1h": { withinMs: 7_200_000, momentsMs: 3_600_000 },
       "--stream A --stream APP/B": { streams: ["APP/A", "APP/B"] },
       "--grace 7d": usage,
       latest: usage,

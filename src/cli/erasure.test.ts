@@ -56,7 +56,7 @@ describe("the steps that erase a message", () => {
     }
     await server.session.api.request("STREAM.MSG.DELETE.S", { seq: 10 });
     const forget = (store: DiskStore) =>
-      run(store, "forget", "--stream", "S", "--keep-last", "1", "--keep-moments", "0");
+      run(store, "forget", "--stream", "S", "--keep-last", "1", "--keep-point-in-time", "0");
     await run(source, "backup", "--repack", "-s", server.server.url);
     assert.equal((await deletedIn(source)).messages, 1);
     const { stdout } = await runRelight(server.directory, ["stats", ...opened(source)]);

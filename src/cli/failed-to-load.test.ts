@@ -138,9 +138,9 @@ describe("a stream that failed to load", () => {
     await using scene = await LoadFailureScene.start({ version: "2.15", encryptionKey: "correct key" });
     await writeFile(scene.path("sys.json"), JSON.stringify({ url: scene.server.url, user: "sys", password: "sys" }));
     await scene.restartWithKey("wrong key");
-    const settings = [`server: ${scene.url()}`, `system context: ${scene.path("sys.json")}`, "repository: repository"];
+    const settings = [`server: ${scene.url()}`, `system_context: ${scene.path("sys.json")}`, "repository: repository"];
     const [port] = await freePorts(1);
-    settings.push(`listen: ${port}`, "lose at most: 20s", "drill: {every: never}");
+    settings.push(`listen: ${port}`, "rpo: 20s", "drill: {every: never}");
     await using agent = new AgentProcess(scene.directory, scene.path("relight.yaml"), settings);
     await agent.says("alarm", /APP\/ORDERS failed to load/);
     await scene.restartWithKey("correct key");

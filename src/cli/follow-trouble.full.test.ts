@@ -68,7 +68,7 @@ describe("following in trouble", () => {
       brief,
     ]);
     await using agent = new AgentProcess(directory, join(directory, "relight.yaml"), [
-      ...[`server: ${server.url}`, `creds: ${brief}`, "repository: other", `listen: ${port}`, "lose at most: 5s"],
+      ...[`server: ${server.url}`, `creds: ${brief}`, "repository: other", `listen: ${port}`, "rpo: 5s"],
       ...quiet,
     ]);
     const named = /stalled for [^\n]*\/S: no changes saved since [^\n]*expired/i;
@@ -172,12 +172,10 @@ describe("following in trouble", () => {
       s3.fault = ({ method, headers }) =>
         method === "PUT" && Number(headers["content-length"]) > 500_000 ? new Promise(() => {}) : undefined;
       await using processes = new AsyncDisposableStack();
-      const settings = [`server: ${server.url}`, `repository: ${address}`, `s3 endpoint: ${s3.endpoint}`, "listen: 0"];
+      const settings = [`server: ${server.url}`, `repository: ${address}`, `s3_endpoint: ${s3.endpoint}`, "listen: 0"];
       const follower =
         who === "agent"
-          ? processes.use(
-              new AgentProcess(directory, story.path("a.yaml"), [...settings, ...quiet, "lose at most: 5s"]),
-            )
+          ? processes.use(new AgentProcess(directory, story.path("a.yaml"), [...settings, ...quiet, "rpo: 5s"]))
           : processes.use(startFollower(directory, ["-r", address, "--s3-endpoint", s3.endpoint, "-s", server.url]));
       const has = (stream: string, last: number): Promise<void> =>
         eventually(async () => assert.equal((await stateOf(repository, stream)).entry.lastSequence, last), 200);

@@ -63,7 +63,7 @@ describe("relight backup --follow", () => {
     assert.match(await relight("find", "KV_B"), /\bone\b.*not in any snapshot.*\bfour\b/s);
     assert.match(await relight("snapshots"), /^Continuous backup: .* to /m);
     assert.match(await relight("stats"), /Continuous Backup.* in \d+ objects/);
-    assert.doesNotMatch(await undo("KV_B", "--to", moments[2] ?? ""), /warning|not backed up|missing from both/);
+    assert.doesNotMatch(await undo("KV_B", "--at", moments[2] ?? ""), /warning|not backed up|missing from both/);
     assert.deepEqual(await bucket.values(), { k: "three" });
 
     await session.api.deleteStream("S");
@@ -124,8 +124,8 @@ describe("relight backup --follow", () => {
       await using agent = new AgentProcess(story.directory, story.path("relight.yaml"), [
         `server: ${story.server.url}`,
         `repository: ${address}`,
-        `s3 endpoint: ${s3.endpoint}`,
-        ...["listen: 0", "drill: {every: never}", "lose at most: 5s"],
+        `s3_endpoint: ${s3.endpoint}`,
+        ...["listen: 0", "drill: {every: never}", "rpo: 5s"],
       ]);
       await agent.says("following", /S is polled/);
       const before = s3.requests.length;
@@ -146,7 +146,7 @@ describe("relight backup --follow", () => {
     await createStream(server.nc, { name: "S", subjects: ["S.>"] });
     const [port = 0] = await freePorts(1);
     const settings = [`server: ${server.server.url}`, "repository: repository", `listen: ${port}`];
-    const targets = ["drill: {every: never}", 'targets: {"KV_*": {lose at most: 50s}}'];
+    const targets = ["drill: {every: never}", 'targets: {"KV_*": {rpo: 50s}}'];
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), [...settings, ...targets]);
     await agent.says("following", /KV_B is backed up in real time/, 0);
     await story.publish("S", 5);

@@ -75,7 +75,7 @@ it("the undo of a followed queue's purge restores its backlog, in every phase of
   try {
     const file = join(directory, "relight.yaml");
     const settings = [`server: ${server.url}`, "repository: repository", "listen: 0", "drill: false"];
-    await using agent = new AgentProcess(directory, file, [...settings, `lose at most: ${rpoSeconds}s`]);
+    await using agent = new AgentProcess(directory, file, [...settings, `rpo: ${rpoSeconds}s`]);
     await agent.says("following");
     await sleep(2_000 * rpoSeconds);
     for (const { name } of queues) {
@@ -108,7 +108,7 @@ it("the first alarm of a followed stream's purge or deletion names the client", 
     await story.publish(name, 100);
   }
   const settings = [`server: ${server.url}`, "repository: repository", "listen: 0", "drill: false"];
-  settings.push("lose at most: 59s", "backup: { every: 5m }");
+  settings.push("rpo: 59s", "backup: { every: 5m }");
   await using agent = new AgentProcess(directory, join(directory, "relight.yaml"), settings);
   await agent.says("following");
   await purgeStream(nc, "PURGED");
@@ -122,7 +122,7 @@ it("an agent for all accounts detects a purge after a restart, in the right acco
   for (const path of ["SHOP/JOBS", "BILLING/JOBS"] as const) await addStream(site, path, 30);
   await runRelight(site.directory, ["init", "-r", join(site.directory, "repository"), "--no-encryption"]);
   const file = join(site.directory, "relight.yaml");
-  const settings = [`server: ${site.url}`, "system creds: sys.creds", "all accounts: true", "signing keys: nkeys"];
+  const settings = [`server: ${site.url}`, "system_creds: sys.creds", "all_accounts: true", "signing_keys: nkeys"];
   settings.push("repository: repository", "listen: 0", "drill: false");
   await using first = new AgentProcess(site.directory, file, settings);
   await first.says("backup");

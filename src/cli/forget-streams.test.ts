@@ -101,7 +101,7 @@ describe("forget with retention per stream", () => {
     await server.session.api.deleteStream("LEDGER");
     await story.backUp();
     await releaseStream(repository, "LEDGER", { tool: "test" });
-    await forget("--stream", "LEDGER", "--keep-within", "0s", "--keep-moments", "0");
+    await forget("--stream", "LEDGER", "--keep-within", "0s", "--keep-point-in-time", "0");
     assert.deepEqual(await countBackups(repository), { LOGS: 3 });
   });
 });

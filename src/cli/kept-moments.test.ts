@@ -14,7 +14,7 @@ it("RN-2: a killed restore keeps the moment that its words meant", { skip: proce
   const moments = (text: string): unknown => text.match(/^"now" is .* UTC/gm) ?? assert.fail(text);
   for (const [name, ...moment] of testedCases<readonly [string, ...string[]]>(
     [["A", "now", "A"]],
-    ["B", "latest", "B", "--until-time", "now"],
+    ["B", "latest", "B", "--before", "now"],
   )) {
     await createStream(nc, { name, subjects: [`${name}.>`] });
     await story.publish(name, 10);

@@ -88,7 +88,7 @@ for (const [version, quorum, regions] of [
       await writeFile(join(home, `nats/context/${user}.json`), JSON.stringify({ url: east.url, user, password: "p" }));
     }
     await mkdir(join(home, "relight"));
-    const configuration = `context: [app, bank]\nsystem context: sys\nrepository: ${join(home, "repository")}\n`;
+    const configuration = `context: [app, bank]\nsystem_context: sys\nrepository: ${join(home, "repository")}\n`;
     await writeFile(join(home, "relight/relight.yaml"), configuration);
     const paste = async (code: number, line: string): Promise<string> => {
       const run = await pasteIntoShell(home, line, {});

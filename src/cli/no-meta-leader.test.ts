@@ -95,13 +95,13 @@ describe("a cluster without a meta leader", () => {
       await publishTo(site, "SHOP/ORDERS", 1);
       await using agent = new AgentProcess(site.directory, join(site.directory, "relight.yaml"), [
         `server: ${survivorUrl}`,
-        "system creds: sys.creds",
-        "all accounts: true",
-        "signing keys: nkeys",
+        "system_creds: sys.creds",
+        "all_accounts: true",
+        "signing_keys: nkeys",
         "repository: repository",
         "listen: 0",
         "drill: false",
-        "lose at most: 24h",
+        "rpo: 24h",
         "backup: {every: 5s}",
       ]);
       await agent.says("backup");

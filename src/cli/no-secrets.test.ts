@@ -47,7 +47,7 @@ it("says that expected a path, and does not repeat what it was given", async () 
   await writeFile(context, JSON.stringify({ creds }));
   assertHidden(await run(...check, "--context", context));
   await writeFile(file, `server: ${site.url}\nrepository: repository\ncreds: ${JSON.stringify(creds)}`);
-  assertHidden(await run("agent", "--check", "--config", file));
+  assertHidden(await run("agent", "--check", "--agent-config", file));
 });
 
 it("repeats no secret in a usage error, or as the name of a user", async () => {

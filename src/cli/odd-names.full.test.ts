@@ -112,7 +112,7 @@ for (const version of testedVersions(["2.10"], "2.9", "2.11", "2.12", "2.14", "2
         ],
       ];
       writeFileSync(server.path("relight.yaml"), `${settings.join("\n")}\n`);
-      const agent = startRelight(server.directory, ["agent", "--config", server.path("relight.yaml")]);
+      const agent = startRelight(server.directory, ["agent", "--agent-config", server.path("relight.yaml")]);
       const told = (): readonly string[] =>
         hooks.calls
           .flatMap(({ path, body }) => (path === "/hook" ? JSON.parse(body).began : []))

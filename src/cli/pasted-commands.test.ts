@@ -126,7 +126,7 @@ describe("a suggested command works when it is pasted", () => {
       [1, "release", "NONE"],
       [1, "show", "123456789"],
       [2, "forget"],
-      [2, "undo", "--to", await story.moment()],
+      [2, "undo", "--at", await story.moment()],
       [2, "undo", "*"],
       [2, "restore", "HINTS", "--as", "COPY"],
       [2, "cat", "HINTS", "1"],

@@ -35,8 +35,8 @@ it("goes on with the other accounts of a cluster that deletes, expires and revok
   const agent = stack.use(
     new AgentProcess(site.directory, join(site.directory, "relight.yaml"), [
       `server: ${site.url}`,
-      ...["system creds: sys.creds", "all accounts: true", "signing keys: nkeys"],
-      ...["repository: agent", "listen: 0", "drill: false", "lose at most: 30s"],
+      ...["system_creds: sys.creds", "all_accounts: true", "signing_keys: nkeys"],
+      ...["repository: agent", "listen: 0", "drill: false", "rpo: 30s"],
     ]),
   );
   const bothHave = async (messages: number): Promise<void> => {

@@ -49,7 +49,7 @@ describe("the commands of a repository", () => {
     );
     assert.equal(((await run(0, "verify", "--against-live", "-s", url)).live as unknown[]).length, 2);
     await story.session.api.deleteStream("ORDERS");
-    await run(16, "verify", "--against-live", "--subset", "5%", "-s", url);
+    await run(16, "verify", "--against-live", "--read-data-subset", "5%", "-s", url);
     assert.match(JSON.stringify((await backUp(16)).unexpected), /"vanished"/);
     assert.equal(((await run(0, "snapshots")).snapshots as unknown[]).length, 3);
     assert.equal(((await run(0, "show", "latest")).streams as unknown[]).length, 2);

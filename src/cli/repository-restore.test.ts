@@ -27,11 +27,11 @@ describe("relight restore takes only the messages that are wanted", () => {
       };
       const odd = (last: number): readonly number[] => Array.from({ length: last / 2 }, (_, index) => 2 * index + 1);
       // Every other order is about Europe.
-      assert.deepEqual(await restored("SOME", "--until-seq", "24", "--subject", "orders.eu"), odd(24));
+      assert.deepEqual(await restored("SOME", "--last-seq", "24", "--subject", "orders.eu"), odd(24));
       assert.deepEqual(await restored("THEN", "--at", moment, "--subject", "*.eu"), odd(30));
       const config = story.server.path("config.json");
       await writeFile(config, JSON.stringify({ name: "ORDERS", subjects: ["other.>"], max_msgs: 5 }));
-      assert.deepEqual(await restored("FEWER", "--config", config, "--until-seq", "35"), [31, 32, 33, 34, 35]);
+      assert.deepEqual(await restored("FEWER", "--config", config, "--last-seq", "35"), [31, 32, 33, 34, 35]);
     });
   }
 });

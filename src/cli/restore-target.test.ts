@@ -58,7 +58,7 @@ describe("a configuration with all accounts and one context for each", () => {
     mkdirSync(join(home, "relight"));
     writeFileSync(
       configuration,
-      "context: [shop, bank]\nsystem context: sys\nall accounts: true\nrepository: backups\n",
+      "context: [shop, bank]\nsystem_context: sys\nall_accounts: true\nrepository: backups\n",
     );
     await succeed("init --no-encryption");
     await succeed("backup");

@@ -25,8 +25,8 @@ describe("a rotation of keys beside running backups", () => {
       writeFileSync(file, "old");
       await run("init");
       const thief = await Repository.open(store, { password: "old" });
-      const settings = [`server: ${story.server.url}`, `repository: ${address}`, `password file: ${file}`];
-      const more = ["listen: 127.0.0.1:0", "drill: false", "lose at most: 5s"];
+      const settings = [`server: ${story.server.url}`, `repository: ${address}`, `password_file: ${file}`];
+      const more = ["listen: 127.0.0.1:0", "drill: false", "rpo: 5s"];
       await using agent =
         kind === "agent"
           ? new AgentProcess(story.directory, story.path("relight.yaml"), [...settings, ...more])

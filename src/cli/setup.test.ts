@@ -38,7 +38,7 @@ describe("relight setup", () => {
       return run.stdout;
     };
     assert.doesNotMatch(await setUp("old"), /retention/);
-    const settings = [`server: ${story.server.url}`, `repository: ${repository}`, `password file: ${passwordFile}`];
+    const settings = [`server: ${story.server.url}`, `repository: ${repository}`, `password_file: ${passwordFile}`];
     const more = [
       "listen: 127.0.0.1:0",
       "drill: false",

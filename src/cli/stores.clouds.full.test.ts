@@ -84,7 +84,7 @@ for (const [name, start] of emulators) {
       first.signal("SIGKILL");
       await second.says("working");
       assert.equal((await second.stop()).code, 0);
-      await relight(server.directory, ["agent", "--config", server.path("first.yaml"), "--check"]);
+      await relight(server.directory, ["agent", "--agent-config", server.path("first.yaml"), "--check"]);
     });
   });
 }
@@ -110,7 +110,7 @@ describe("repositories in several clouds", () => {
       `server: ${server.server.url}`,
       `repository: ${google}`,
       `listen: ${await freePorts(1)}`,
-      ...["drill: {every: never}", `copies: {far: {repository: "${byAgent}", azure credentials: azure.txt}}`],
+      ...["drill: {every: never}", `copies: {far: {repository: "${byAgent}", azure_credentials: azure.txt}}`],
     ]);
     await agent.says("copy", /^copied 1 snapshot to far$/);
     await agent.stop();
@@ -173,7 +173,7 @@ describe("relight with Azure", () => {
       method === "GET" ? await forward() : azureError(403, "AuthorizationPermissionMismatch");
     const file = server.path("relight.yaml");
     writeFileSync(file, `server: ${server.server.url}\nrepository: ${address}\nlisten: ${await freePorts(1)}\n`);
-    const { stdout } = await relight(server.directory, ["agent", "--config", file, "--check"], 3);
+    const { stdout } = await relight(server.directory, ["agent", "--agent-config", file, "--check"], 3);
     assert.match(stdout, /FAILED +repository: .*access denied/);
   });
 

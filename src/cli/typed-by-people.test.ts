@@ -23,7 +23,7 @@ describe("what people type", () => {
   after(() => story[Symbol.asyncDispose]());
 
   it("a time is printed as it was understood, beside the JSON", async () => {
-    for (const line of ["show now", "ls latest ORDERS --after 2h", "undo ORDERS --to now", "hold now --dry-run"]) {
+    for (const line of ["show now", "ls latest ORDERS --after 2h", "undo ORDERS --at now", "hold now --dry-run"]) {
       const { code, stdout, stderr } = await relight(...line.split(" "), "--json");
       assert.equal(code, 0, stderr);
       assert.equal(stderr.match(/^"(?:now|2h)" is .* local time, .* UTC/gm)?.length, 1, line);

@@ -60,7 +60,7 @@ describe("relight undo of buckets and object stores", () => {
     await kv.putAll({ "db.host": "backed up", "db.port": "1", other: "old" });
     await run(0, "backup");
     await kv.put("db.host", "only in the history");
-    const undo = ["undo", "KV_conf", "--to", (await thisMoment()).toISOString(), "--key", "db.*"];
+    const undo = ["undo", "KV_conf", "--at", (await thisMoment()).toISOString(), "--key", "db.*"];
     await kv.putAll({ "db.host": "bad", "db.new": "bad", other: "new" });
     await kv.delete("db.port");
     const asking = await run(0, "undo", "KV_conf");
@@ -112,7 +112,7 @@ describe("relight undo of buckets and object stores", () => {
     await run(0, "backup");
     const to = (await thisMoment()).toISOString();
     await store.put("a/b.txt", "bad");
-    await run(0, "undo", "OBJ_files", "--to", to, "--key", "a/*", "--yes");
+    await run(0, "undo", "OBJ_files", "--at", to, "--key", "a/*", "--yes");
     assert.deepEqual([await store.contents(), await store.orphans()], [{ "a/b.txt": "the old content" }, []]);
     await run(0, "backup");
   });

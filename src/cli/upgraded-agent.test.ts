@@ -19,7 +19,7 @@ it("an agent backs up, drills and serves its page after an upgrade has removed i
   writeFileSync(file, [...settings, "drill: {every: never}"].join("\n"));
   const agent = startRelight(
     server.directory,
-    ["agent", "--config", file, "--json"],
+    ["agent", "--agent-config", file, "--json"],
     join(installed, "bin", "relight.js"),
   );
   let said = "";

@@ -43,7 +43,7 @@ describe("a hint", () => {
   });
 
   it("is read back from the text that a repository holds", () => {
-    const hint = hintWith`Undo it: ${suggested`relight undo ${"-a. b"} --to ${"x -- y"}`}. Or wait.`;
+    const hint = hintWith`Undo it: ${suggested`relight undo ${"-a. b"} --at ${"x -- y"}`}. Or wait.`;
     assert.deepEqual(readHint(hintText(hint)), hint);
   });
 });

@@ -39,7 +39,7 @@ export interface StatusJson extends HoldsJson {
     readonly tested_backup_age_seconds?: number;
     /** Set if that drill restored only its newest part, and read the rest. Its time to restore is then an estimate. */
     readonly proven_in_part?: true;
-    /** Set if it would miss its `back within`, and has a tail: an estimate for `restore --tail`. */
+    /** Set if it would miss its `rto`, and has a tail: an estimate for `restore --tail`. */
     readonly tail_restore_seconds?: number;
   })[];
   /** Changes that `undo` lists, and that raise no alarm. Newest first. */
@@ -48,7 +48,7 @@ export interface StatusJson extends HoldsJson {
   readonly site?: string | undefined;
   /** The state of each site, if none was chosen. */
   readonly sites?: readonly { readonly site: string; readonly state: PageState }[] | undefined;
-  /** Only with `verify replicas`: what the agent has found in the replicas of each stream. */
+  /** Only with `verify_replicas`: what the agent has found in the replicas of each stream. */
   readonly replicas?: readonly {
     readonly account: string;
     readonly stream: string;

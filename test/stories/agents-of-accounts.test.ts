@@ -22,7 +22,7 @@ async function twoAccounts() {
   const fileFor = (...names: readonly string[]): readonly string[] => [
     `context: [${names.map((name) => at(`${name}.json`)).join(", ")}]`,
     `repository: ${at("backups")}`,
-    "lose at most: 20s",
+    "rpo: 20s",
     "drill: false",
     "listen: 127.0.0.1:0",
   ];

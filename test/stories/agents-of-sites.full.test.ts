@@ -13,7 +13,7 @@ describe("agents of two sites with the same names", () => {
       new AgentProcess(shared.directory, join(shared.directory, `${name}.yaml`), [
         `server: ${url}`,
         `repository: ${shared.address}`,
-        "lose at most: 3h",
+        "rpo: 3h",
         "drill: false",
         "listen: 127.0.0.1:0",
       ]);

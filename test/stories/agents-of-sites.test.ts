@@ -22,7 +22,7 @@ const settingsOf = (
 ): readonly string[] => [
   `server: ${url}`,
   `repository: ${shared.address}`,
-  "lose at most: 10s",
+  "rpo: 10s",
   "drill: false",
   "listen: 127.0.0.1:0",
   ...more,
@@ -51,7 +51,7 @@ describe("agents of two sites in one repository", () => {
     assert.equal(before.code, 1);
     assert.match(before.stderr, /no backups found for server us.* contains backups of eu/);
     const check = (name: string): Promise<RelightRun> =>
-      runRelight(shared.directory, ["agent", "--check", "--config", fileOf(shared, name)]);
+      runRelight(shared.directory, ["agent", "--check", "--agent-config", fileOf(shared, name)]);
     assert.match((await check("us")).stdout, /us would be added as a new site \(existing: eu\)/);
     await writeFile(fileOf(shared, "wrong"), settingsOf(shared, us, "site: eu").join("\n"));
     assert.match((await check("wrong")).stdout, /FAILED +site: two sets of servers claim to be site eu/);

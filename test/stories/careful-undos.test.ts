@@ -94,7 +94,7 @@ describe("what an undo says, and what it leaves alone", () => {
     await purgeStream(stage.nc, "C");
     await stage.expect(16, "backup", "C");
     await sleep(5);
-    const said = await stage.expect(0, "undo", "C", "--to", new Date().toISOString(), "--yes");
+    const said = await stage.expect(0, "undo", "C", "--at", new Date().toISOString(), "--yes");
     assert.match(said, /no messages to restore.*C lost messages after the backup/s);
     await stage.expect(0, ...commandAfter("earlier time:", said), "--yes");
     assert.deepEqual(await stage.texts("C"), old);

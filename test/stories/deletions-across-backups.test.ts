@@ -143,12 +143,7 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
     const home = stage.path("");
     await bucket.delete(1, 50);
     await stage.expect(16, "backup", "followed");
-    const settings = [
-      `server: ${stage.url}`,
-      `repository: ${stage.path("repository")}`,
-      "lose at most: 5s",
-      "drill: false",
-    ];
+    const settings = [`server: ${stage.url}`, `repository: ${stage.path("repository")}`, "rpo: 5s", "drill: false"];
     await using agent = new AgentProcess(home, stage.path("agent.yaml"), [...settings, "listen: 127.0.0.1:0"]);
     await agent.says("following");
     await bucket.delete(51, 80);

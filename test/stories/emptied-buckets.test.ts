@@ -165,12 +165,7 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     const stores = [await RawObjectStore.create(own.nc, "docs"), await RawObjectStore.create(own.nc, "files")] as const;
     const objects = names("o", 13);
     for (const store of stores) for (const name of objects.slice(1)) await store.put(name, "old");
-    const settings = [
-      `server: ${own.url}`,
-      `repository: ${own.path("repository")}`,
-      "lose at most: 5s",
-      "drill: false",
-    ];
+    const settings = [`server: ${own.url}`, `repository: ${own.path("repository")}`, "rpo: 5s", "drill: false"];
     await using agent = new AgentProcess(own.path(""), own.path("agent.yaml"), [...settings, "listen: 127.0.0.1:0"]);
     await agent.says("following");
     const hasFollowed = (stream: string, text: RegExp): Promise<void> =>

@@ -82,9 +82,9 @@ async function recoverAsTold(disaster: Disaster, home: string): Promise<void> {
   writeFileSync(join(home, "sys.json"), JSON.stringify({ url: cluster.url, user: "sys", password: "sys" }));
   writeFileSync(join(home, "password"), "secret");
   await using agent = new AgentProcess(home, join(home, "relight.yaml"), [
-    ...[`server: ${cluster.url}`, "repository: backups", "password file: password", "listen: 127.0.0.1:0"],
-    ...["lose at most: 5m", "backup: { every: 10s }", "drill: false"],
-    ...(hasSystemUser ? ["system context: sys.json"] : []),
+    ...[`server: ${cluster.url}`, "repository: backups", "password_file: password", "listen: 127.0.0.1:0"],
+    ...["rpo: 5m", "backup: { every: 10s }", "drill: false"],
+    ...(hasSystemUser ? ["system_context: sys.json"] : []),
   ]);
   await agent.says("backup", /4 streams/);
 

@@ -101,7 +101,7 @@ describe("KY-12: an undo with --key and without --at", () => {
     const home = followed.path("");
     const bucket = await RawBucket.create(followed.nc, "conf");
     await bucket.put("key", "initial");
-    const settings = [`server: ${followed.url}`, `repository: ${followed.path("repository")}`, "lose at most: 5s"];
+    const settings = [`server: ${followed.url}`, `repository: ${followed.path("repository")}`, "rpo: 5s"];
     await using agent = new AgentProcess(home, followed.path("agent.yaml"), [
       ...settings,
       "drill: false",

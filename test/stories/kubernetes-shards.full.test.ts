@@ -16,7 +16,7 @@ const install = (release: string, flags: string): string =>
   `helm install ${release} deploy/helm/relight -f values.yaml ${flags}`;
 const streams = Array.from({ length: 16 }, (_, index) => `S${index}`);
 const configurationFor = ({ server }: StoryServer): string =>
-  `server: ${server.url}\nrepository: /backups/nats\nlose at most: 5m\nbackup: { every: 10s }\ndrill: false\n`;
+  `server: ${server.url}\nrepository: /backups/nats\nrpo: 5m\nbackup: { every: 10s }\ndrill: false\n`;
 
 describe("four shards in Kubernetes", needsKubernetes, () => {
   const resources = new AsyncDisposableStack();

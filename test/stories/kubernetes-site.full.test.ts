@@ -32,7 +32,7 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
       shards: 4,
       claims: { backups: "backups" },
       secrets: { environment: "relight", systemCreds: "relight-system", signingKeys: "relight-keys" },
-      configuration: `server: ${site.url}\nrepository: /backups/nats\nlose at most: 5m\nbackup: { every: 10s }\ndrill: false`,
+      configuration: `server: ${site.url}\nrepository: /backups/nats\nrpo: 5m\nbackup: { every: 10s }\ndrill: false`,
     });
     return { namespace, volume: await namespace.claim("backups", "ReadWriteMany") };
   }

@@ -72,7 +72,7 @@ describe("installing and upgrading the Helm chart", needsKubernetes, () => {
   it("makes the repository in one step, keeps it at the next install, and takes the user's port", async () => {
     const namespace = await prepare(
       "fresh",
-      "listen: 0.0.0.0:9000\npage: { sign in: users, behind proxy: 'https://a.example' }",
+      "listen: 0.0.0.0:9000\npage: { users_file: users, public_url: 'https://a.example' }",
     );
     const usual = "--set init=true,serviceAccountAnnotations.role=backup,networkPolicy.enabled=true";
     const ingress = "--set ingress.enabled=true,ingress.host=a.example,replicas=0";

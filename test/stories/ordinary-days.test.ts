@@ -161,7 +161,7 @@ it(
     assert.equal((await run(["status"])).code, 0);
 
     await stage.expect(0, "backup");
-    await writeFile(file, `server: ${stage.url}\nrepository: ${stage.path("repository")}\nlose at most: 5s\n`);
+    await writeFile(file, `server: ${stage.url}\nrepository: ${stage.path("repository")}\nrpo: 5s\n`);
     await sleep(5_100);
     assert.match((await run(["status"], { RELIGHT_CONFIG: file })).stdout, /exceeds the RPO of 5 s/);
   },

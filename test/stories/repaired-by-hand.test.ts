@@ -101,12 +101,12 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
     assert.deepEqual(await scene.texts(), texts);
   });
 
-  it("gives an undo with --to what only the killed one has saved", widens, async () => {
+  it("gives an undo with --at what only the killed one has saved", widens, async () => {
     const { scene, texts, beforeLoss } = await killedUndo("TIMED", "delete");
     await scene.create();
     texts.push(...(await scene.publish(5)));
     await scene.backUp();
-    await undo(scene.name, "--to", beforeLoss);
+    await undo(scene.name, "--at", beforeLoss);
     assert.deepEqual(await scene.texts(), texts);
   });
 });

@@ -41,7 +41,7 @@ describe("a repository that is not encrypted, although a key is given", () => {
     const settings = [
       `server: ${place.url}`,
       `repository: ${shared.address}`,
-      `password file: ${key}`,
+      `password_file: ${key}`,
       "listen: 127.0.0.1:0",
     ];
     await using agent = new AgentProcess(shared.directory, join(shared.directory, "agent.yaml"), settings);

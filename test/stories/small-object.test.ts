@@ -58,7 +58,7 @@ describe("one key in a large bucket", () => {
       assert.ok(bytes > 0 && bytes < 1.05 * bucketBytes, `${key} ${words.join(" ")} read ${bytes} bytes`);
     };
     await check(/Earlier: revision/, "flag", "--dry-run");
-    await check(/flag/, "flag", "--to", before, "--yes");
+    await check(/flag/, "flag", "--at", before, "--yes");
     await bucket.update({ deny_purge: false });
     await story.server.nc.request(`$JS.API.STREAM.PURGE.${bucket.stream}`);
     await check(/lost/, "lost", "--yes");
@@ -100,7 +100,7 @@ describe("one small object in a large store", () => {
     await check(first + second, /^first$/, "cat", "latest", stream, "note", "--at", between);
     await check(first, /^first$/, "cat", "latest", stream, "note", "--revision", String(noteSequence));
     await check(first + second, /Earlier: revision/, "undo", stream, "--key", "note", "--dry-run");
-    await check(first + 2 * second, /note/, "undo", stream, "--key", "note", "--to", between, "--yes");
+    await check(first + 2 * second, /note/, "undo", stream, "--key", "note", "--at", between, "--yes");
     assert.equal((await files.contents()).note, "first");
   });
 

@@ -349,7 +349,7 @@ describe("the surroundings of an undo", () => {
     );
   });
 
-  it("says that appended jobs are gone again, and brings them back with --to", widens, async () => {
+  it("says that appended jobs are gone again, and brings them back with --at", widens, async () => {
     await stage.create("Q", { retention: "workqueue" });
     await createConsumer(stage.nc, "Q", { durable_name: "work" });
     const old = await stage.publish("Q.old", "old", 5);
@@ -361,7 +361,7 @@ describe("the surroundings of an undo", () => {
     const plan = await stage.expect(0, "undo", "Q", "--append", "--dry-run");
     assert.match(plan, /skipping 5 messages.*relight undo Q --at /s);
     assert.doesNotMatch(plan, /from an earlier append/);
-    await stage.expect(0, "undo", "Q", "--append", "--yes", "--to", moment);
+    await stage.expect(0, "undo", "Q", "--append", "--yes", "--at", moment);
     assert.deepEqual(await stage.texts("Q"), old);
   });
 
@@ -397,7 +397,7 @@ describe("the surroundings of an undo", () => {
         await sleep(5);
         for (const key of keys) await bucket.put(key, "tombstone").then(() => bucket.delete(key));
         const said = await stage.expect(0, "undo", bucket.stream, "--dry-run");
-        await stage.run("undo", bucket.stream, "--yes", "--to", warning.exec(said)?.[1] ?? assert.fail(said));
+        await stage.run("undo", bucket.stream, "--yes", "--at", warning.exec(said)?.[1] ?? assert.fail(said));
         assert.deepEqual(await bucket.values(), { ...all("good"), other: "good" });
       }
     },

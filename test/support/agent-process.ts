@@ -25,7 +25,7 @@ export class AgentProcess implements AsyncDisposable {
   ) {
     this.#file = file;
     if (settings) this.configure(settings);
-    this.#process = startRelight(home, ["agent", "--config", file, "--json"], entry, variables);
+    this.#process = startRelight(home, ["agent", "--agent-config", file, "--json"], entry, variables);
     this.#process.child.stdout?.on("data", (text: string) => {
       this.#stdout += text;
     });

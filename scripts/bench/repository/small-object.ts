@@ -43,7 +43,7 @@ async function measureStore(bench: Bench, objects: number): Promise<void> {
   for (const words of [["init"], ["backup", directory]]) await bench.restic([...restic, ...words]);
   const beforeDeletion = new Date().toISOString();
   await store.delete("note");
-  const undo = ["undo", "OBJ_files", "--key", "note", "--to", beforeDeletion, ...live];
+  const undo = ["undo", "OBJ_files", "--key", "note", "--at", beforeDeletion, ...live];
 
   console.log(`beside ${objects} objects:`);
   const measure = async (

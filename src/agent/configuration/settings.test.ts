@@ -25,15 +25,15 @@ function faultsOf(text: string): readonly string[] {
 }
 
 describe("the agent's configuration", () => {
-  it("reads replicas only with `verify replicas`", () => {
-    for (const off of ["", "verify replicas: false", "verify replicas: {every: never}"]) {
+  it("reads replicas only with `verify_replicas`", () => {
+    for (const off of ["", "verify_replicas: false", "verify_replicas: {every: never}"]) {
       const { replicas, targets } = read(head + off);
       assert.deepEqual([replicas, targets.verifiesReplicas], [undefined, undefined]);
     }
     const usual = { when: { everyMs: 3_600_000 }, bytes: 2 ** 30, bytesPerSecond: 20 * 2 ** 20 };
-    assert.deepEqual(read(`${head}verify replicas: true`).replicas, usual);
-    assert.deepEqual(read(`${head}verify replicas: {read: 5MiB}`).replicas, { ...usual, bytes: 5 * 2 ** 20 });
-    assert.equal(faultsOf(`${head}verify replicas: {read: 0MiB}`).length, 1);
+    assert.deepEqual(read(`${head}verify_replicas: true`).replicas, usual);
+    assert.deepEqual(read(`${head}verify_replicas: {read: 5MiB}`).replicas, { ...usual, bytes: 5 * 2 ** 20 });
+    assert.equal(faultsOf(`${head}verify_replicas: {read: 0MiB}`).length, 1);
   });
 
   it("is complete with an account and a repository", () => {
@@ -45,21 +45,21 @@ describe("the agent's configuration", () => {
   });
 
   it("makes backups as often as the strictest target needs", () => {
-    const { backup, targets } = read(`${head}targets:\n  ORDERS:\n    lose at most: 90s\n`);
+    const { backup, targets } = read(`${head}targets:\n  ORDERS:\n    rpo: 90s\n`);
     assert.deepEqual([backup, targets.loseAtMostMs], [{ everyMs: 30_000 }, 900_000]);
     assert.equal(read(`${head}backup:\n  cron: 0 * * * *\n`).targets.loseAtMostMs, 7_200_000);
   });
 
   it("leaves a target of seconds to following", () => {
-    assert.deepEqual(read(`${head}lose at most: 5s\n`).backup, { everyMs: 300_000 });
-    assert.deepEqual(read(`${head}lose at most: 3m\ntargets: {A: {lose at most: 5s}}\n`).backup, { everyMs: 60_000 });
-    assert.deepEqual(read(`${head}lose at most: 30s\nbackup: {every: 10min}\n`).backup, { everyMs: 600_000 });
+    assert.deepEqual(read(`${head}rpo: 5s\n`).backup, { everyMs: 300_000 });
+    assert.deepEqual(read(`${head}rpo: 3m\ntargets: {A: {rpo: 5s}}\n`).backup, { everyMs: 60_000 });
+    assert.deepEqual(read(`${head}rpo: 30s\nbackup: {every: 10min}\n`).backup, { everyMs: 600_000 });
   });
 
   it("opens and thins out copies like the repository, unless they say otherwise", () => {
     const [near, far] = read(
-      `${head}password file: secret\nretention: {keep daily: 9}\ncopies:\n  near: {repository: near, every: 1h}\n` +
-        "  far: {repository: s3://far, identity: key.txt, cron: 0 3 * * *, keep weekly: 4}\n",
+      `${head}password_file: secret\nretention: {keep_daily: 9}\ncopies:\n  near: {repository: near, every: 1h}\n` +
+        "  far: {repository: s3://far, identity: key.txt, cron: 0 3 * * *, keep_weekly: 4}\n",
     ).copies;
     assert.deepEqual(
       [near?.repository, near?.when, near?.policy?.daily],
@@ -74,15 +74,15 @@ describe("the agent's configuration", () => {
   });
 
   it("takes paths relative to the file", () => {
-    const { repository } = read("server: nats://127.0.0.1:4999\nrepository: backups\npassword file: ~/secret\n");
+    const { repository } = read("server: nats://127.0.0.1:4999\nrepository: backups\npassword_file: ~/secret\n");
     assert.deepEqual(repository, { repository: "/etc/relight/backups", passwordFile: "~/secret" });
   });
 
   it("finds the program of a credentials command beside the file", () => {
-    const head = "server: nats://127.0.0.1:4999\nrepository: /b\nall accounts: true\nsystem creds: sys.creds\n";
+    const head = "server: nats://127.0.0.1:4999\nrepository: /b\nall_accounts: true\nsystem_creds: sys.creds\n";
     assert.deepEqual(
       ["./creds", "../creds --from ./x", "vault read ./x"].map(
-        (command) => read(`${head}credentials command: ${command}\n`).site?.credentialsCommand,
+        (command) => read(`${head}credentials_command: ${command}\n`).site?.credentialsCommand,
       ),
       ["/etc/relight/creds", "/etc/creds --from ./x", "vault read ./x"],
     );
@@ -97,7 +97,7 @@ describe("the agent's configuration", () => {
   });
 
   it("means the same in other spellings, and as editors save it", () => {
-    const plain = `${head}# Caf\u00e9\u00a0“x”\nlose at most: 1h\nback within: 5m\ndrill: {every: never}\nretention:\n  keep daily: 9\n`;
+    const plain = `${head}# Caf\u00e9\u00a0“x”\nrpo: 1h\nrto: 5m\ndrill: {every: never}\nretention:\n  keep_daily: 9\n`;
     const spelled = `${head}lose_at_most: 1\u00a0hour\nback-within: PT5M\ndrill: false\nretention: {keepDaily: 9}\nverify: on`;
     for (const other of [spelled, `\ufeff${plain.replaceAll("\n", "\r\n")}`])
       assert.deepEqual(read(other), read(plain));
@@ -110,8 +110,8 @@ describe("the agent's configuration", () => {
     Object.assign(process.env, { T_NAME: "ORDERS", T_COUNT: "9\n", T_SECRET: "m@rk: #1" });
     const lines = [
       ...["server: nats://127.0.0.1:%{T_PORT:-4999}", "user: $T_NAME", "password: %{T_SECRET}", "tls_ca: ca.pem"],
-      ...["repository: /b/%{T_NAME}/$%{x}", "streams: [%{T_NAME}, $MQTT]", "retention: {keep last: %{T_COUNT}}"],
-      "password command: echo %{T_SECRET}",
+      ...["repository: /b/%{T_NAME}/$%{x}", "include: [%{T_NAME}, $MQTT]", "retention: {keep_last: %{T_COUNT}}"],
+      "password_command: echo %{T_SECRET}",
     ];
     const withVariables = (text: string): string => text.replaceAll("%", "$");
     const { accounts, repository, targets, retention } = read(withVariables(lines.join("\n")));
@@ -121,20 +121,15 @@ describe("the agent's configuration", () => {
       ["nats://127.0.0.1:4999", "ORDERS", "m@rk: #1", "/etc/relight/ca.pem", ["ORDERS", "$MQTT"], 9],
     );
     assert.deepEqual(Object.values(repository), ["/b/ORDERS/%{x}", "echo %{T_SECRET}"].map(withVariables));
-    for (const line of [
-      "lose at most: $T_SECRET",
-      "listen: $T_SECRET",
-      "backup: {cron: $T_SECRET}",
-      "exclude: %{T_SECRET}",
-    ]) {
+    for (const line of ["rpo: $T_SECRET", "listen: $T_SECRET", "backup: {cron: $T_SECRET}", "exclude: %{T_SECRET}"]) {
       assert.match(faultsOf(head + withVariables(line)).join(), /^(?!.*m@rk).*T_SECRET/s);
     }
   });
 
   it("says what it has understood, and warns of months and minutes that may be mixed up", () => {
     const settings = read(
-      `${head}backup: {cron: 0 3 * * *, time zone: Asia/Tokyo}\nverify: false\ndrill: {every: 1M}\n` +
-        "retention: {keep within: 6m, keep daily: 30}\ncopies: {far: {repository: /c, keep within: 6M}}",
+      `${head}backup: {cron: 0 3 * * *, timezone: Asia/Tokyo}\nverify: false\ndrill: {every: 1M}\n` +
+        "retention: {keep_within: 6m, keep_daily: 30}\ncopies: {far: {repository: /c, keep_within: 6M}}",
     );
     assert.deepEqual(
       describeSettings(settings, new Date("2030-01-01T00:00:00Z")).map(({ what, text }) => `${what}: ${text}`),
@@ -163,10 +158,10 @@ describe("the agent's configuration", () => {
     ["", /^1:1: missing required key "repository"/],
     ["repository: /b\n", /^1:1: no NATS connection is configured/],
     [`${head}loose-at-most: 5m\n`, '3:1: unknown key "loose-at-most"; did you mean "rpo"?'],
-    [`${head}lose at most: 5m\nlose_at_most: 1h\n`, /^4:1: "lose at most" and "lose_at_most" are the same setting/],
+    [`${head}rpo: 5m\nRPO: 1h\n`, /^4:1: "rpo" and "RPO" are the same setting/],
     [`${head}targets: {A: {}, A: {}}`, '3:18: duplicate key "A"'],
-    [`${head}lose at most: 15M\n`, /^3:15: lose at most: "15M" means 450 days; .*15min.*15mo/],
-    [`${head}back within: 2M\n`, /^3:14: back within: "2M" means 60 days/],
+    [`${head}rpo: 15M\n`, /^3:6: rpo: "15M" means 450 days; .*15min.*15mo/],
+    [`${head}rto: 2M\n`, /^3:6: rto: "2M" means 60 days/],
     [`${head}drill: {every: 30M}\n`, /^3:16: every: "30M" means 900 days/],
     [`${head}verify: {every: 5ms}\n`, /^3:17: every: "5ms" is shorter than one second/],
     [`${head}retention: {keep_within: 6m}\n`, /^3:26: a retention period of 6 minutes keeps little more/],
@@ -198,10 +193,10 @@ describe("the agent's configuration", () => {
       `${head}backup:\n  cron: 61 * * * *\n`,
       /^4:9: cron: invalid cron expression "61 \* \* \* \*": Invalid value for minute: 61/,
     ],
-    [`${head}verify:\n  cron: "@daily"\n  time zone: Europe/Berlinn\n`, /^5:14: .*did you mean Europe\/Berlin\?/],
-    [`${head}backup:\n  every: 1h\nlose at most: 5m\n`, /^4:3: the backup schedule is too infrequent/],
-    [`${head}backup:\n  every: 2h\nlose at most: 5s\n`, /^4:3: the backup schedule is too infrequent/],
-    [`${head}lose at most: 4s\n`, /3:15: `rpo` must be at least 5s/],
+    [`${head}verify:\n  cron: "@daily"\n  timezone: Europe/Berlinn\n`, /^5:13: .*did you mean Europe\/Berlin\?/],
+    [`${head}backup:\n  every: 1h\nrpo: 5m\n`, /^4:3: the backup schedule is too infrequent/],
+    [`${head}backup:\n  every: 2h\nrpo: 5s\n`, /^4:3: the backup schedule is too infrequent/],
+    [`${head}rpo: 4s\n`, /3:6: `rpo` must be at least 5s/],
     [`${head}listen: example:80\n`, /^3:9: listen: .*address/],
     [`${head}page:\n  allow: [restore, delete]\n`, '4:20: allow: expected backup, restore or recover, got "delete"'],
     [
@@ -239,7 +234,7 @@ describe("the agent's configuration", () => {
     const { $schema: _draft, $id: _id, title: _title, ...shipped } = JSON.parse(readFileSync(file, "utf8"));
     assert.deepEqual(shipped, JSON.parse(JSON.stringify(configurationKind.schema)), "npm run docs writes it");
     const schemas = new ShippedSchemas();
-    schemas.check("agent", parse(`${head}backup: {every: 5m}\ntargets: {ORDERS: {lose at most: 2m}}`));
+    schemas.check("agent", parse(`${head}backup: {every: 5m}\ntargets: {ORDERS: {rpo: 2m}}`));
     schemas.check("agent", parse(`${head}drill: false\nlose_at_most: 1 hour\nretention: {keep-last: $COUNT}`));
     assert.equal(schemas.accepts("agent", parse(`${head}bakup: {}`)), false);
   });

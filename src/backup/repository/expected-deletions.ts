@@ -45,7 +45,7 @@ const maxSnapshotsSearched = 8;
 const maxWitnesses = 8;
 
 /**
- * Decides whether a missing stream that matches `expect deletions` was really deleted by a client. A lost disk looks
+ * Decides whether a missing stream that matches `expect_deletions` was really deleted by a client. A lost disk looks
  * the same, and a confirmation lets retention delete the backups. So it needs evidence: an audit event, or proof that
  * the servers have kept their data. Without evidence, the stream counts as lost.
  */

@@ -98,7 +98,7 @@ describe("a command line with a habit from another tool", () => {
       "stream restore ./x --if-exists maybe",
       "backup --limit-upload 1024",
       "stream restore ./x ./y",
-      "restore latest ORDERS --until-seq 0",
+      "restore latest ORDERS --last-seq 0",
       "restore last\tnight ORDERS",
       "cat latest ORDERS 5 6 7",
       "cat latest",

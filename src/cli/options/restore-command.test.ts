@@ -57,7 +57,7 @@ describe("the command that restores a safety backup", () => {
     const again = "relight restore latest ORDERS --if-exists replace";
     const local = "--server nats://127.0.0.1:4222";
     assert.equal(
-      repeated("restore latest ORDERS -r ./r --until-seq 5 --json"),
+      repeated("restore latest ORDERS -r ./r --last-seq 5 --json"),
       `${again} --repository ${resolve("r")} --last-seq 5 ${local}`,
     );
     assert.equal(

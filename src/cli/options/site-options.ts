@@ -13,7 +13,7 @@ export interface SiteFlags {
 }
 
 /**
- * What a command does if the configuration has `all accounts: true`.
+ * What a command does if the configuration has `all_accounts: true`.
  *
  * - `all-accounts`: it works on every account.
  * - `restore`, `undo`: it opens the one account that its streams belong to.

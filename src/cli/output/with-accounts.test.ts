@@ -11,11 +11,11 @@ describe("the command to be run next", () => {
       "relight -s nats://...@127.0.0.1:4222 cluster apply --password ... --system-password=... --gone 'n 3' --backups ./all " +
         "--account-context <context of account SHOP>",
     );
-    const released = ["cluster", "apply", "--release", "SHOP/*", "APP/ONE", "--yes"];
+    const released = ["cluster", "apply", "--allow-loss", "SHOP/*", "APP/ONE", "--yes"];
     const next = (words: readonly string[]): string =>
       withAccounts(words, ["SHOP"]).replace(/ --account-context .*/, "");
-    assert.equal(next(released), "relight cluster apply --release APP/ONE");
-    assert.equal(next(["cluster", "apply", "--release", "SHOP/*", "-y"]), "relight cluster apply");
+    assert.equal(next(released), "relight cluster apply --allow-loss APP/ONE");
+    assert.equal(next(["cluster", "apply", "--allow-loss", "SHOP/*", "-y"]), "relight cluster apply");
     assert.equal(withAccounts(["cluster", "apply", "it's"], []), "relight cluster apply 'it'\\''s'");
   });
 });

@@ -14,7 +14,7 @@ it("setup refers to the password file or command of the environment, unless a fl
   assert.deepEqual(keysFor({ passwordCommand: "pass y" }, { RELIGHT_PASSWORD_FILE: "/secret" }), [undefined, "pass y"]);
 });
 
-it("setup writes snake_case keys, and moves the files of old and new keys into a Secret", () => {
+it("setup writes snake_case keys, and moves their files into a Secret", () => {
   const text = fileText({
     server: { server: "nats://127.0.0.1:4999" },
     place: placeKeys("s3://backups", { passwordFile: "/password", s3Endpoint: "http://127.0.0.1:9000" }),
@@ -31,10 +31,5 @@ it("setup writes snake_case keys, and moves the files of old and new keys into a
     all_accounts: true,
     rpo: "15m",
     web: { users_file: "users-file", allow: ["restore"] },
-  });
-  const released = valuesText("password file: /password\nsigning keys: /keys\npage: {sign in: /users}");
-  assert.deepEqual(parse(parse(released).configuration), {
-    "password file": "password-file",
-    page: { "sign in": "sign-in" },
   });
 });

@@ -32,7 +32,7 @@ describe("setup's question about all accounts", () => {
           const server = `nats://${address}`;
           const context = join(directory, "sys.json");
           writeFileSync(context, JSON.stringify({ url: server, user: "sys", password: "p" }));
-          return await offer({ server, user: "SHOP", password: "p" }, { "system context": context }, directory);
+          return await offer({ server, user: "SHOP", password: "p" }, { system_context: context }, directory);
         } finally {
           await stop();
         }
@@ -46,7 +46,7 @@ describe("setup's question about all accounts", () => {
     const empty = join(site.directory, "empty");
     mkdirSync(empty);
     const offerWith = (keys: string): Promise<unknown> =>
-      offer({ server: site.url, creds: site.systemCreds }, { "system creds": site.systemCreds }, keys);
+      offer({ server: site.url, creds: site.systemCreds }, { system_creds: site.systemCreds }, keys);
     assert.deepEqual(await offerWith(site.signingKeys), [2, site.signingKeys]);
     assert.deepEqual(await offerWith(empty), [2, undefined]);
   });

@@ -15,7 +15,7 @@ describe("the values for the chart", () => {
     }
     const values = valuesText(
       stringify({
-        "s3 endpoint": "https://s3.example.com",
+        s3_endpoint: "https://s3.example.com",
         alarms: Object.fromEntries(names.map((name) => [name, ["hidden"]])),
       }),
     );

@@ -7,7 +7,7 @@ export type AlarmKind =
   | "no-backup"
   /** The same for one stream, while others of its account are backed up. */
   | "stream-not-backed-up"
-  /** A followed stream is behind and has not moved, but is still within its `lose at most`. No receiver gets it. */
+  /** A followed stream is behind and has not moved, but is still within its `rpo`. No receiver gets it. */
   | "not-followed"
   /** A shard of agents does not run, or has not backed up its streams in time. */
   | "no-shard"

@@ -205,7 +205,7 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly failedPacks?: readonly string[] | undefined;
   /** Views ask `knownDamage`, which adds the damage of the last verification. */
   readonly foundDamage?: readonly FoundDamage[] | undefined;
-  /** Of the streams that would miss their `back within` and have a tail: its share of their bytes. */
+  /** Of the streams that would miss their `rto` and have a tail: its share of their bytes. */
   readonly tailShares?: ReadonlyMap<string, number> | undefined;
   /** Undefined if no backup and no agent has asked the system account. */
   readonly site?: SiteFacts | undefined;

@@ -23,7 +23,7 @@ export interface StreamOverview {
   readonly restoreMs: number | null;
   /** That drill restored only the newest part, and read the rest. So `restoreMs` is an estimate. */
   readonly isPartlyDrilled?: true;
-  /** Only if it would miss its `back within`, and has a tail: an estimate for `restore --tail`. */
+  /** Only if it would miss its `rto`, and has a tail: an estimate for `restore --tail`. */
   readonly tailMs?: number;
   /**
    * When a drill last restored it and found it right; null: never. If that drill restored an old backup and there are

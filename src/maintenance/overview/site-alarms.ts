@@ -35,7 +35,7 @@ export function siteAlarms(facts: RepositoryFacts): readonly Alarm[] {
   const told = newest.alarms?.content.lasting ?? [];
   const unread = siteFaults(facts)
     .filter(({ isLeafOutage }) => !isLeafOutage)
-    // With a strict `lose at most`, the account was late first. One alarm is enough.
+    // With a strict `rpo`, the account was late first. One alarm is enough.
     .filter(({ isLasting, about }) => isLasting && !told.some(({ id }) => id === `no-backup ${about}`))
     .map(({ about, isAccount, since, ...failure }): Alarm => {
       const wrong = isAccount

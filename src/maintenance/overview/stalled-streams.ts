@@ -80,7 +80,7 @@ export const causesOf =
 
 /**
  * Alarms for stalled streams, and for followers that have fallen silent. `others`: the other alarms. Under an agent, a
- * stalled stream is only due until its `lose at most` raises one of those. Pure.
+ * stalled stream is only due until its `rpo` raises one of those. Pure.
  */
 export function followingAlarms(
   facts: RepositoryFacts,

@@ -62,7 +62,7 @@ const ofStream = (stream: string, kind = "stream-not-backed-up") => ({
   until: null,
 });
 
-describe("the alarms for `lose at most`", () => {
+describe("the alarms for `rpo`", () => {
   const late = (since: string) => ({ ...ofAccount, since });
   const lateStream = (stream: string, since: string) => ({ ...ofStream(stream), since });
   const cases: readonly (readonly [name: string, backups: Record<string, string>, alarms: readonly object[]])[] = [
@@ -160,7 +160,7 @@ describe("the cause of a late stream", () => {
   });
 });
 
-describe("the alarm for `back within`", () => {
+describe("the alarm for `rto`", () => {
   const drills = byStream({ A: proven(10 * minute), SLOW: proven(10 * minute + 1) });
   const entries = ["A", "SLOW", "UNDRILLED"].map((stream) => backedUp(stream));
 

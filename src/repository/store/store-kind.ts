@@ -1,6 +1,6 @@
 import type { Store } from "./store.ts";
 
-/** A setting of one kind of store. The name `s3Endpoint` gives the flag `--s3-endpoint` and the key `s3 endpoint`. */
+/** A setting of one kind of store. The name `s3Endpoint` gives the flag `--s3-endpoint` and the key `s3_endpoint`. */
 export interface StoreOption {
   /** What the value is, for the help. A "url" is checked and never shown. A "file" is relative to the agent's file. */
   readonly value: string;

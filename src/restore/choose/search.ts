@@ -19,7 +19,7 @@ export interface Search {
   readonly since: ReturnType<typeof restoresSince>;
   readonly statusOf: LossStatusFinder;
   readonly log: LossesInLog;
-  /** Whether the agent's configuration lists the stream under `expect purges`. */
+  /** Whether the agent's configuration lists the stream under `expect_purges`. */
   readonly expectsPurges: (stream: StreamEntry) => Promise<boolean>;
 }
 

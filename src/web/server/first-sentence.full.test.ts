@@ -53,7 +53,7 @@ describe(`the first sentence of the page (RELIGHT_SEED=${seed})`, () => {
     })().catch(() => {});
 
     const [port = 0] = await freePorts(1);
-    const settings = [`server: ${lost.url}`, "repository: repository", `listen: ${port}`, "lose at most: 10s"];
+    const settings = [`server: ${lost.url}`, "repository: repository", `listen: ${port}`, "rpo: 10s"];
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), settings);
     await agent.says("drill", /^drill passed: restored 2 streams/);
     await sleep(dice.between(0, 8_000));

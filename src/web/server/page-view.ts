@@ -74,7 +74,7 @@ export class PageView {
     if (this.#view.clock.monotonic() - this.#readAt >= this.lookEveryMs) await this.refresh();
   }
 
-  /** A strict `lose at most` makes it shorter. */
+  /** A strict `rpo` makes it shorter. */
   get lookEveryMs(): number {
     return Math.min(this.#view.failures ? lookEveryMs : lookWithoutAgentMs, 2 * this.#view.freshMs);
   }

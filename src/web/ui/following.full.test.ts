@@ -20,7 +20,7 @@ describe("the page of followed streams", () => {
     const bucket = await RawBucket.create(server.nc, "B");
     const [own = 0, port = 0] = await freePorts(2);
     const settings = [`server: ${server.server.url}`, "repository: repository", `listen: ${own}`, "drill: false"];
-    const targets = ['targets: {"KV_*": {lose at most: 9s}}'];
+    const targets = ['targets: {"KV_*": {rpo: 9s}}'];
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), [...settings, ...targets]);
     const web = startRelight(server.directory, ["web", "-r", store.address, "--listen", `${port}`]);
     t.after(() => web.child.kill("SIGKILL"));

@@ -37,7 +37,7 @@ export const excuseReasons = {
   "killed run": "a consumer acknowledged messages while a run was at work that was then killed",
   "controller first": "a controller made a consumer before the restore did, and the result said so",
   "empty election": "a consumer began again after a kill, before 2.15, and the result named it",
-  "needed --to": "the purge of a queue looked like work that was done",
+  "needed --at": "the purge of a queue looked like work that was done",
   "no room": "publishers took the room of an append, which said so with the exit code 3",
   "named bystander": "the result named what was wrong with a bystander, and had the exit code 3",
 } as const;

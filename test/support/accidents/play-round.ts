@@ -77,7 +77,7 @@ export async function playRound(
     const words =
       round.command === "restore"
         ? ["restore", "latest", stream, "--if-exists", "merge", way]
-        : ["undo", stream, way, ...(bucket ? ["--to", moment, "--key", "db.*"] : [])];
+        : ["undo", stream, way, ...(bucket ? ["--at", moment, "--key", "db.*"] : [])];
     const floors = round.accident === "filtered purge" ? await application.floors() : undefined;
     if (!isQueue && !isGone) await bystanders.addReaders();
     application.resume("undo");
@@ -97,8 +97,8 @@ export async function playRound(
     // The counters of a queue can make a purge look like work that was done. The command then says to name a time.
     const isQueuePurge = isQueue && round.accident.endsWith("purge");
     if (isQueuePurge && !hasRestored && !operator.hasPlanned) {
-      excused.add("needed --to");
-      await operator.undo(["undo", stream, way, "--to", moment]);
+      excused.add("needed --at");
+      await operator.undo(["undo", stream, way, "--at", moment]);
     }
     const undoEnded = performance.now();
     const refused = application.sent.filter(({ began, outcome }) => began > undoBegan && outcome === "refused");

@@ -200,7 +200,7 @@ export const jobs = {
       const written = ["a", "b", "c"].map((key) => `$KV.conf.${key} good`);
       return {
         // Without the keys, a second run would delete the key of a program that has published in between.
-        command: `undo KV_conf --to ${moment} --key a --key b --key c --key d --yes ${inRepository}`,
+        command: `undo KV_conf --at ${moment} --key a --key b --key c --key d --yes ${inRepository}`,
         streams: [{ ...withMore(now, written), isUnordered: true }],
       };
     },

@@ -27,7 +27,7 @@ export function applyFlags(
   const flags: [name: string, values: readonly string[]][] = [
     ["--gone", mistake === "not-gone" ? [] : servers],
     ["--backups", mistake === "no-backups" ? [] : directories],
-    ["--release", release],
+    ["--allow-loss", release],
     ["--restore", restore],
     ["--accept", accept],
     ["--wait", [mistake === "not-gone" ? shortWait : wait]],

@@ -60,13 +60,13 @@ describe("what a recovery owes", () => {
 describe("a command that Relight prints", () => {
   it("is taken as a shell would take it, and only where nothing is left to fill in", () => {
     const text = [
-      "Next: relight cluster apply --context APP --release 'APP/*'",
+      "Next: relight cluster apply --context APP --allow-loss 'APP/*'",
       "run `relight --timeout 4s cluster apply --gone n1`",
       "Next: relight cluster apply --account-context <context of account SHOP>",
       "as `relight cluster plan` does",
     ];
     assert.deepEqual(printedCommands(text.join("\n")), [
-      ["cluster", "apply", "--context", "APP", "--release", "APP/*"],
+      ["cluster", "apply", "--context", "APP", "--allow-loss", "APP/*"],
       ["--timeout", "4s", "cluster", "apply", "--gone", "n1"],
     ]);
   });

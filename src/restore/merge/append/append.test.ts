@@ -160,7 +160,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
         await stage.expect(0, "undo", "B", "--yes"),
         /300 messages will be restored.*earlier append: 1,200/s,
       );
-      for (const again of [append("B"), ["undo", "B", "--no-append", "--yes"], ["undo", "B", "--to", moment, "--yes"]])
+      for (const again of [append("B"), ["undo", "B", "--no-append", "--yes"], ["undo", "B", "--at", moment, "--yes"]])
         assert.match(await stage.expect(0, ...again), /no messages to restore/);
       assert.deepEqual(await stage.texts("B"), old);
       await expectNoReceipts();
