@@ -1,15 +1,18 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { startHooks } from "../../test/support/hook-server.ts";
 import { startHttpProxy } from "../../test/support/http-proxy.ts";
+import { readProjectFile } from "../../test/support/project-file.ts";
 import { pasteIntoShell, type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
 
 const [closed] = await freePorts(1);
+const lacksRecipeTools = ["jq", "curl"].some((program) => spawnSync(program, ["--version"]).status !== 0);
 
 /** Runs `relight agent` with these keys. There is neither a server nor a repository. */
 async function agent(keys: object, ...args: readonly string[]): Promise<RelightRun> {
@@ -70,6 +73,21 @@ describe("relight agent test-alarm", () => {
     const failed = await agent({ alarms: { command: "echo t0ken; exit 7" } }, "test-alarm");
     assert.match(failed.stdout, /FAILED.*exit code 7/);
     assert.doesNotMatch(failed.stdout + failed.stderr, /t0ken/);
+  });
+
+  it("posts an Adaptive Card with the manual's recipe for Teams", { skip: lacksRecipeTools }, async () => {
+    await using hooks = await startHooks();
+    const recipe = readProjectFile("docs/alarms.md").match(/```yaml\n([^`]*TEAMS_WEBHOOK[^`]*)```/)?.[1];
+    await inTemporaryDirectory(async (home) => {
+      writeFileSync(join(home, "relight.yaml"), `server: nats://127.0.0.1:${closed}\nrepository: none\n${recipe}`);
+      const run = await pasteIntoShell(home, "relight agent test-alarm", { TEAMS_WEBHOOK: hooks.url });
+      assert.equal(run.code, 0, run.stdout + run.stderr);
+    });
+    const [{ contentType, content }] = JSON.parse(hooks.calls[0]?.body ?? "").attachments;
+    assert.deepEqual([contentType, content.type], ["application/vnd.microsoft.card.adaptive", "AdaptiveCard"]);
+    assert.match(content.body[0].text, /this is a test/);
+    // This alarm has no link, which must not become a block without text.
+    for (const { text } of content.body) assert.equal(typeof text, "string");
   });
 
   it("counts only a 2xx to the POST, and keeps credentials from other servers", async () => {
