@@ -15,7 +15,7 @@ const youngSpaceCapBytes = 8 * 1024 * 1024;
 
 /**
  * Like {@link keepHeapSmall}, but first lets the space grow to a moderate size. V8 has no flag for that at run time.
- * With the initial size, a restore of many small streams spends a tenth of its CPU time on minor collections.
+ * With the initial size, a restore of many small streams wastes CPU time on minor collections.
  */
 export function keepHeapModerate(): void {
   const stopPolling = systemClock.every(20, () => {

@@ -12,7 +12,7 @@ export interface CachedScript {
   /** Whether the compiled code came from the cache. */
   readonly isCached: boolean;
   /**
-   * Stores all code that is compiled by now, for the end of a process. That takes a tenth of a small command, so it is
+   * Stores all code that is compiled by now, for the end of a process. That delays a small command, so it is
    * done only for the first runs of each `kind`.
    */
   save(kind: string): void;

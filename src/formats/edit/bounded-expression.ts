@@ -1,5 +1,5 @@
 /**
- * The fast path for simple RE2 patterns. V8 compiles an expression to machine code, which scans up to 25 times faster
+ * The fast path for simple RE2 patterns. V8 compiles an expression to machine code, which scans much faster
  * than re2js, but it backtracks. So it gets only patterns whose work per character has a fixed bound: literals,
  * classes, anchors and alternatives, with repetition only of single characters.
  */

@@ -11,7 +11,7 @@ const halfPair = 0xdc00;
  * U+DCFF, as with Python's "surrogateescape", and {@link subjectBytes} converts them back.
  */
 export function subjectText(bytes: Uint8Array): string {
-  // The lenient decoder is twice as fast as the strict one, which matters for every message.
+  // The lenient decoder is faster than the strict one, which matters for every message.
   const text = lenient.decode(bytes);
   return text.includes(replacement) ? exactText(bytes) : text;
 }

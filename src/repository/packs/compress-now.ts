@@ -15,14 +15,14 @@ export function compressNow(content: Uint8Array): Buffer {
 /** Compressed data can be slightly larger than its content. Source: zstd.h (`ZSTD_compressBound`). */
 export const compressBound = ({ length }: Uint8Array): number => length + Math.ceil(length / 256);
 
-/** A window of 128 KiB stays in the cache: 10 % faster, and 2 % larger. */
+/** A window of 128 KiB stays in the CPU's cache, which gains more time than it costs space. */
 export const zstdParams = { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_windowLog]: 17 };
 
 /** Node returns zstd's output in chunks of 16 KiB by default. For large data that costs more than zstd itself. */
 export const chunkFor = (expected: number): number =>
   Math.min(Math.max(16 * 1024, Math.ceil(expected)), 2 * 1024 * 1024);
 
-/** The chunk size for output of known length. zstd decodes 1.5 times as fast if everything fits in one chunk. */
+/** The chunk size for output of known length. zstd decodes faster if everything fits in one chunk. */
 export const chunkForAll = ({ length }: Pick<Uint8Array, "length">): number => Math.max(64, length + 1);
 
 export function checkSame(decoded: Buffer, content: Uint8Array): void {

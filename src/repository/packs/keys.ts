@@ -47,7 +47,7 @@ const workFactor = 16;
 
 const ageMagic = "age-encryption.org/v1\n";
 
-/** The library takes 50 ms to load. A lazy import overlaps that with the key derivation in another thread. */
+/** The library is slow to load. A lazy import overlaps that with the key derivation in another thread. */
 const age = (): Promise<typeof import("age-encryption")> => import("age-encryption");
 
 export async function newKeyPair(): Promise<KeyPair> {
@@ -119,7 +119,7 @@ export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<Name
   throw new RelightError("REPOSITORY_DAMAGED", "a key file contains no valid keys");
 }
 
-/** Without streams the library loads Node's `fetch`, which takes 25 ms. */
+/** Without streams the library loads Node's `fetch`, which delays every command. */
 const streamed = (bytes: Uint8Array): ReadableStream<Uint8Array> =>
   new ReadableStream({
     start: (controller) => {

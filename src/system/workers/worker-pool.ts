@@ -6,7 +6,7 @@ import { type TaskError, taskError } from "./worker-task.ts";
 /** The bundled program has the code of its workers inside: the one file has no paths, and an upgrade replaces files. */
 declare const bundledWorker: ((name: string) => string) | undefined;
 
-/** How many idle workers are kept. Starting one takes a tenth of a second, which matters for many small streams. */
+/** How many idle workers are kept. Starting one is slow, which matters for many small streams. */
 const keptIdle = 4;
 /** By default V8 reserves so much for each thread's machine code that it aborts under `ulimit -d`. */
 const codeRangeSizeMb = 16;
