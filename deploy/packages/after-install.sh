@@ -10,9 +10,31 @@ getent passwd relight >/dev/null ||
 chroot --userspec=relight:relight / sh -c \
   'cd /var/lib/relight && mkdir -p .config && { [ -e .config/relight ] || ln -s /etc/relight .config/relight; }' ||
   echo "relight: commands will need --agent-config /etc/relight/relight.yaml" >&2
-if [ -d /run/systemd/system ]; then
-  systemctl daemon-reload || true
-  systemctl try-restart relight-agent.service || true
+
+agent_property() { systemctl show -P "$1" relight-agent.service; }
+
+# Validates the configuration with the agent's user, variables and flags, including those of drop-ins. It connects to
+# nothing, so an outage of NATS or of the store does not hold back an upgrade.
+accepts_configuration() (
+  set -f
+  set -- -p "User=$(agent_property User)" -p "Environment=$(agent_property Environment)"
+  for file in $(agent_property EnvironmentFiles | sed 's/ (ignore_errors=[a-z]*)//g'); do
+    set -- "$@" -p "EnvironmentFile=-$file"
+  done
+  flags=$(agent_property ExecStart | sed -n 's/.*argv\[\]=[^;]*relight agent\([^;]*\);.*/\1/p')
+  systemd-run --quiet --wait --pipe --collect -p RuntimeMaxSec=60 "$@" /usr/bin/relight agent $flags --validate </dev/null
+)
+
+[ ! -d /run/systemd/system ] || systemctl daemon-reload || true
+if [ -d /run/systemd/system ] && systemctl --quiet is-active relight-agent.service; then
+  if output=$(accepts_configuration 2>&1); then
+    systemctl try-restart relight-agent.service || true
+  else
+    echo "$output" >&2
+    echo "relight: the agent was not restarted, because the new release did not accept its configuration." >&2
+    echo "The previous release keeps running until the next restart or reboot. See /usr/share/doc/relight/CHANGELOG.md." >&2
+    echo "Fix the errors above, then run: sudo systemctl restart relight-agent" >&2
+  fi
 fi
 units="relight-agent.service relight-backup.timer"
 # before-removal.sh has noted which units it disabled.

@@ -72,6 +72,14 @@ describe("the packages", { skip: lacking("systemd-nspawn", "nsenter", "rpm") }, 
     await eventually(async () => assert.match(await journal(), /stopping.*web UI available at/s), 500);
   });
 
+  it("an upgrade leaves the agent running if the new release refuses its configuration", async () => {
+    const first = await agentPid();
+    await debian.succeed("echo 'lose at most: 5m' >>/etc/relight/relight.yaml");
+    assert.match(await install(), /unknown key "lose at most".*the agent was not restarted/s);
+    assert.equal(await agentPid(), first);
+    await debian.succeed("sed -i '/^lose at most/d' /etc/relight/relight.yaml");
+  });
+
   it("a new installation after a removal starts the agent again", async () => {
     await debian.succeed("dpkg --remove relight");
     assert.equal(await agentPid(), "0");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { devNull } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
@@ -192,14 +192,18 @@ describe("the Helm chart", { skip }, () => {
   });
 
   it("gives agents and jobs a workload identity", () => {
-    const identity = { podLabels: { use: true }, podAnnotations: { skip: 1 }, serviceAccountAnnotations: { id: 7 } };
+    const identity = {
+      podLabels: { use: true },
+      podAnnotations: { skip: 1 },
+      serviceAccount: { annotations: { id: 7 } },
+    };
     for (const mode of ["agent", "job", "restore"]) {
       assert.match(textOf("ServiceAccount", { mode, ...identity }), /"name":"night-relight".*"annotations":{"id":"7"}/);
       const pod = /"use":"true".*"skip":"1".*"serviceAccountName":"night-relight"/;
       assert.match(JSON.stringify(render({ mode, ...identity })), pod);
     }
-    assert.equal(textOf("ServiceAccount", { serviceAccountName: "mine" }), "[]");
-    assert.match(textOf("StatefulSet", { serviceAccountName: "mine" }), /"serviceAccountName":"mine"/);
+    assert.equal(textOf("ServiceAccount", { serviceAccount: { name: "mine" } }), "[]");
+    assert.match(textOf("StatefulSet", { serviceAccount: { name: "mine" } }), /"serviceAccountName":"mine"/);
   });
 
   it("passes on what places and confines a pod", () => {
@@ -300,22 +304,18 @@ alarms: { slack: https://host/\${HOOK}, alertmanager: http://alertmanager:9093, 
     assertRefused(values, /requires web UI authentication/);
   });
 
-  it("works with only the values that chart 0.1.0 had, as after --reuse-values", () =>
+  it("refuses a removed value, also among the defaults that --reuse-values passes on", () =>
     inTemporaryDirectory(async (copy) => {
+      assertRefused({ serviceAccountName: "mine" }, /serviceAccountName/);
+      assertRefused({ serviceAccountAnnotations: { id: 7 } }, /serviceAccountAnnotations/);
       cpSync(chart, copy, { recursive: true });
-      cpSync(join(root, "testdata", "released", "helm-values.yaml"), join(copy, "values.yaml"));
-      for (const mode of ["agent", "job", "restore", "drill"])
-        assert.deepEqual(render({ mode }, copy), render({ mode }));
+      appendFileSync(join(copy, "values.yaml"), "serviceAccountName: mine\n");
+      assert.match(template({}, copy).stderr, /serviceAccountName/);
     }));
 
-  it("renders the same objects from the values of chart 1.2.0", () => {
-    const released = ["--values", join(root, "testdata", "released", "helm-values-1.2.0.yaml")];
-    for (const mode of ["agent", "job"]) {
-      const args = ["template", "night", chart, "--set", `mode=${mode},claims.backups=b,secrets.systemCreds=s`];
-      const { status, stdout, stderr } = helm([...args, ...released]);
-      assert.deepEqual([status, stderr], [0, ""]);
-      assert.equal(stdout, helm(args).stdout);
-    }
+  it("refuses to render without a value that the templates need", () => {
+    assertRefused({ securityContext: null }, /securityContext/);
+    assertRefused({ restore: { ifExists: null } }, /ifExists/);
   });
 
   it("accepts the configuration as a map, with --set and overlays", () => {
@@ -343,13 +343,9 @@ alarms: { slack: https://host/\${HOOK}, alertmanager: http://alertmanager:9093, 
     assertRefused(withTargets([{ A: rule, B: rule }]), /exactly one pattern/);
   });
 
-  it("understands both spellings of a key, and never adds the other one", () => {
+  it("understands each spelling of a key, and never adds another one", () => {
     const spellings = [
-      {
-        system_creds: "s",
-        all_accounts: false,
-        web: { users_file: "u", tls_cert: "c", tls_key: "k" },
-      },
+      { "system-creds": "s", allAccounts: false, web: { usersFile: "u", "tls-cert": "c", tlsKey: "k" } },
       { system_creds: "s", all_accounts: false, web: { users_file: "u", tls_cert: "c", tls_key: "k" } },
     ];
     for (const keys of spellings) {

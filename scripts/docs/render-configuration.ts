@@ -11,9 +11,6 @@ export const renderConfiguration = (): string =>
     "For completion and validation in an editor, save the [JSON Schema](../schemas/agent.json) with `relight schema agent > relight.schema.json`,\n" +
       "and start the file with `# yaml-language-server: $schema=relight.schema.json`.",
     ...renderKeys(keys, [], new Map()),
-    "## Former key names",
-    "Names from release 1.2.0 and earlier remain valid, including spaces instead of underscores. Setting a key under two names is an error.",
-    prose(`${[...new Set(listRenames(keys))].join(", ")}.`),
   );
 
 const marks = { required: "required; e.g.", optional: "e.g.", usual: "default:" };
@@ -44,9 +41,3 @@ function renderKeys(known: Keys, path: readonly string[], firstSections: Map<str
   });
   return [rows.length > 0 ? table(["key", "value", "description"], rows) : "", references.join("\n"), ...sections];
 }
-
-const listRenames = (known: Keys): readonly string[] =>
-  Object.entries(known).flatMap(([name, { formerName, kind }]) => [
-    ...(formerName ? [`\`${formerName}\` is now \`${name}\``] : []),
-    ...listRenames(kind.keys ?? {}),
-  ]);

@@ -1,8 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { coveredAccounts, storedAccounts } from "../maintenance/overview/site-facts.ts";
-import { lockOutWarning } from "../maintenance/retention/describe-rules.ts";
-import { locksOutEarlierReleases, recordPolicy } from "../maintenance/retention/recorded-policy.ts";
+import { recordPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { describeUnmatchedPatterns, unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
 import type { Targets } from "../repository/reports/targets.ts";
 import { hiddenRulesWords } from "../repository/store/lifecycle.ts";
@@ -99,7 +98,6 @@ export class RepositoryWork {
     const { settings, repository, report } = this.#context;
     const { policy } = settings.retention;
     const isRetentionOn = settings.targets.retainedWithinMs !== null;
-    if (await locksOutEarlierReleases(repository, policy)) report("warning", lockOutWarning.text, lockOutWarning.hint);
     const previous = await recordPolicy(repository, isRetentionOn ? policy : undefined);
     this.#hasRecordedPolicy = true;
     const patterns = new Set(policy.perStream?.map(({ match }) => match));

@@ -153,7 +153,6 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     });
     await prepared.runUntil(/^backup: /m);
     assert.deepEqual((await readRecordedPolicy(story.repository))?.perStream, [{ match: "ORDERS", yearly: 7 }]);
-    assert.match(prepared.log.join("\n"), /^warning: .*1\.2\.0 and earlier cannot open/m);
     assert.match(written.join(" "), /^snapshots\/99991231\S+ reports\/\S+-retention-policy /);
   });
 

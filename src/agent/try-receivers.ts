@@ -53,7 +53,7 @@ export function receiverChecks(context: Context, settings: AgentSettings, page: 
   const attempts = channels.map(({ key, name, send }, index): Attempt => {
     const isSubject = key === "subject";
     return [
-      isSubject ? "alarm subject" : `alarms ${index + 1}`,
+      isSubject ? "alarm subject" : `notification channel ${index + 1}`,
       async () => {
         await send({ began: [], ended: [] }).catch(isSubject ? undefined : failureOf(name));
         if (isSubject) return `the agent has permission to publish to ${alarms.subject}`;

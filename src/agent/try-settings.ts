@@ -6,8 +6,6 @@ import { checkRepository, checkSetup } from "../maintenance/check/check-setup.ts
 import type { CheckResult } from "../maintenance/check/setup-check.ts";
 import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/overview/site-facts.ts";
 import { formatStreamNames, oneFileHint, outsideTargets } from "../maintenance/overview/uncovered-streams.ts";
-import { lockOutWarning } from "../maintenance/retention/describe-rules.ts";
-import { hasStreamRules, mayHaveStreamRules } from "../maintenance/retention/recorded-policy.ts";
 import { unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
 import {
   coverage,
@@ -106,7 +104,7 @@ export async function trySettings(
     const excluded = countText(found.filter(streamMatcher(targets.exclude)).length, "stream");
     attempts.push(["exclude", async () => [`${excluded} excluded`, ...tryExcludes(exclude, named)].join("; ")]);
   }
-  const system = site?.systemCreds ? "system creds" : "system context";
+  const system = "system account";
   // An account whose user is refused has not been left out.
   const leftOut = ofAccounts.some(({ error }) => error) ? "" : uncoveredAccountsText(seen, targets, found);
   if (site && !site.allAccounts) attempts.push([system, async () => (await trySystem(context, site)) + leftOut]);
@@ -117,7 +115,7 @@ export async function trySettings(
   attempts.push(
     ...receiverChecks(context, settings, page?.address(listen.port) ?? ""),
     ["listen", () => tryPort(listen)],
-    ["page", async () => (await preparing).address(listen.port)],
+    ["web UI", async () => (await preparing).address(listen.port)],
   );
   const ofSite = checks.flatMap(({ name, text, error }) => (name === "site" ? { what: name, text, error } : []));
   const ofPermissions = checks
@@ -135,7 +133,6 @@ export async function trySettings(
     ...(await tryAll(context, attempts)).map((one) => (one.what === system && leftOut ? { ...one, warning } : one)),
     ...(expiry ? [{ what: "certificate", text: expiry.text, warning: expiry.hint, error: undefined }] : []),
     ...(isListComplete ? unusedRetention(settings, named) : []),
-    ...(await formatChange(settings, ownSite)),
     ...(await tryDrills(settings, source)),
     ...missingReceiver(settings),
   ];
@@ -157,13 +154,6 @@ async function findOwnSite(
   const found = await identifyConfigured(context, whole, settings, request).catch(ignoring());
   throwIfCancelled(context);
   return found && whole.ofSite(found.site);
-}
-
-async function formatChange({ retention }: AgentSettings, site: Repository | undefined): Promise<readonly Tried[]> {
-  if (!hasStreamRules(retention.policy)) return [];
-  const hasMarker = site && (await mayHaveStreamRules(site).catch(ignoring()));
-  if (hasMarker) return [];
-  return [{ what: "retention", text: lockOutWarning.text, warning: lockOutWarning.hint, error: undefined }];
 }
 
 /** Only a warning, because a file that replaces the last agent's may well cover more. */

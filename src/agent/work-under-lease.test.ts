@@ -54,12 +54,11 @@ describe("the lease of agents", () => {
       assert.ok(taken > lives / 2, `taken over ${taken} times`);
     });
 
-  const rough: readonly (readonly [string, WorldOptions, releasedAgents: number])[] = [
-    ["on a store that overwrites", { overwrites: true }, 0],
-    ["on a store that overwrites and deletes nothing", { overwrites: true, deletesNothing: true }, 0],
-    ["with agents of the first release", {}, 2],
+  const rough: readonly (readonly [string, WorldOptions])[] = [
+    ["on a store that overwrites", { overwrites: true }],
+    ["on a store that overwrites and deletes nothing", { overwrites: true, deletesNothing: true }],
   ];
-  for (const [kind, options, releasedAgents] of rough) {
+  for (const [kind, options] of rough) {
     it(`RP-74: never has two holders while agents come and go, requests hang and writes arrive late, ${kind}`, async () => {
       let taken = 0;
       for (let seed = 0; seed < lives / 5; seed++) {
@@ -67,9 +66,9 @@ describe("the lease of agents", () => {
         const world = new AgentWorld({ ...options, hangs: 5 + roll(40), delayMs: 1 + roll(1_500) });
         const failures: unknown[] = [];
         let born = 0;
-        const start = (place: number): ModelAgent => {
+        const start = (): ModelAgent => {
           const agent = new ModelAgent(`agent ${born++}`, world, roll);
-          agent.live({ isReleased: place < releasedAgents }).catch((error: unknown) => failures.push(error));
+          agent.live().catch((error: unknown) => failures.push(error));
           return agent;
         };
         const agents = [0, 1, 2, 3].map(start);
@@ -77,7 +76,7 @@ describe("the lease of agents", () => {
           await world.time.advance(roll(20_000));
           const place = roll(agents.length);
           agents[place]?.ending.abort();
-          agents[place] = start(place);
+          agents[place] = start();
         }
         assert.deepEqual(failures, [], `seed ${seed}`);
         taken += world.work.filter(({ agent }, index) => agent !== world.work[index - 1]?.agent).length;

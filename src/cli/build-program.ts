@@ -1,5 +1,4 @@
 import { Command, Option } from "commander";
-import { Flag } from "../hints/flag.ts";
 import { registerAccountBackup } from "./commands/account-backup.ts";
 import { registerAccountRestore } from "./commands/account-restore.ts";
 import { registerAgent } from "./commands/agent.ts";
@@ -141,9 +140,7 @@ export function buildProgram(wanted?: string): Command {
       .find(([name]) => name === wanted) ?? [];
   register(program);
   acceptDefaults(program);
-  for (const command of everyCommand(program).slice(1)) acceptOtherSpellings(command);
-  // The program takes its flags wherever they stand, and a restore has another use for --config.
-  acceptOtherSpellings(program, [Flag.streamConfig]);
+  for (const command of everyCommand(program)) acceptOtherSpellings(command);
   return program;
 }
 

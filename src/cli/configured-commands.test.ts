@@ -97,6 +97,18 @@ describe("commands with RELIGHT_CONFIG", () => {
     assert.doesNotMatch(await said("--system-context", join(home, "far.json")), /relight.yaml/);
   });
 
+  it("refuse an unknown key, or warn if flags name the server and no repository of the file is used", async () => {
+    writeFileSync(join(home, "typo.yaml"), "context: APP.json\nrepository: backups\nidentity: key.txt\nstreams: TMP\n");
+    const named = `-r ${join(home, "backups")} --context ${join(home, "APP.json")}`;
+    for (const line of ["backup", `backup ${named}`, "stream ls", "web url"]) {
+      const { code, stderr } = await run("typo.yaml", `relight ${line}`);
+      assert.deepEqual([code, /typo.yaml:4:1: unknown key "streams"/.test(stderr)], [2, true], `${line}: ${stderr}`);
+    }
+    const { code, stderr } = await run("typo.yaml", `relight stream ls --context ${join(home, "APP.json")}`);
+    assert.equal(code, 0);
+    assert.match(stderr, /ignoring the configuration file: .*unknown key "streams"/);
+  });
+
   it("prefer a flag to a variable, and a variable to the file", async () => {
     const variables = { SECRET: "wrong", NATS_USER: "SHOP", NATS_PASSWORD: "secret" };
     const listed = await run("one.yaml", "relight stream ls; relight stream ls --user APP", variables);

@@ -56,7 +56,8 @@ describe("commands in the README and docs/", () => {
       assert.deepEqual(
         [
           ...faults.filter((fault) => fault !== undefined),
-          ...flags.filter((flag) => !knownFlags.has(flag)),
+          // The changelog also names the flags that were removed.
+          ...flags.filter((flag) => !knownFlags.has(flag) && page !== "CHANGELOG.md"),
           ...called.filter((name) => scripts[name] === undefined),
         ],
         [],

@@ -7,11 +7,7 @@ import { describeLogRest } from "../maintenance/retention/describe-log-rest.ts";
 import { withoutContradictions } from "../maintenance/retention/lasting-log-rest.ts";
 import { findLongerRules } from "../maintenance/retention/longer-rules.ts";
 import { readPolicy } from "../maintenance/retention/read-policy.ts";
-import {
-  locksOutEarlierReleases,
-  recordFileRules,
-  replaceRecordedPolicy,
-} from "../maintenance/retention/recorded-policy.ts";
+import { recordFileRules, replaceRecordedPolicy } from "../maintenance/retention/recorded-policy.ts";
 import type { FilePolicy, ResolvedPolicy } from "../maintenance/retention/resolve-policy.ts";
 import { summarizeStreams } from "../maintenance/retention/summarize-streams.ts";
 import { describeUnmatchedPatterns, unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
@@ -45,7 +41,7 @@ export interface ForgetFlags extends RepositoryFlags, DryRunFlags {
   readonly keepMonthly?: number;
   readonly keepYearly?: number;
   readonly keepWithin?: number;
-  readonly keepMoments?: number;
+  readonly keepPointInTime?: number;
   readonly replacePolicy?: boolean;
   readonly fileRetention?: FilePolicy | undefined;
 }
@@ -58,7 +54,7 @@ const rulesOf = (flags: ForgetFlags): KeepRules => ({
   monthly: flags.keepMonthly,
   yearly: flags.keepYearly,
   withinMs: flags.keepWithin,
-  momentsMs: flags.keepMoments,
+  momentsMs: flags.keepPointInTime,
 });
 
 const hasKeepFlag = (flags: ForgetFlags): boolean => Object.values(rulesOf(flags)).some((rule) => rule !== undefined);
@@ -239,7 +235,6 @@ async function forgetInSite(
   const { dryRun = false } = flags;
   printPolicy(plan, file?.path);
   await warnOfUnmatchedPatterns(plan);
-  const recordChangesFormat = await locksOutEarlierReleases(site, file?.policy);
   if (file) await writes.attempt(() => recordFile(site, file, flags));
   const result = await forgetBackups(site, policy, { dryRun });
   const name = namesSite ? site.site.name : undefined;
@@ -255,7 +250,6 @@ async function forgetInSite(
     goneStreams: isPerStream(policy) ? await findGoneStreams(site, result.streams) : undefined,
     applyHint:
       isPreview && !removesNothing ? suggest(hintWith`To apply this policy: ${applyCommand(policy)}`) : undefined,
-    changesFormat: recordChangesFormat || result.changesFormat,
     policy: sources.flatMap((source) => retentionRulesJson(source, { site: name, path: file?.path })),
     hasConflict,
     protectedRules: [...minimums.values()].flatMap((perStream) =>
@@ -264,10 +258,10 @@ async function forgetInSite(
     overriddenRules: overridden.flatMap((configured) => findLongerRules(policy, configured, result.streams)),
   };
   const typed = typedWords((flag) => flag.startsWith(Flag.keep) || flag === Flag.dryRun);
-  printForgetNotices(report, {
-    dryRun,
-    overrideCommand: (stream) => suggested`relight forget --stream ${shownNames().inText(stream)} ${{ typed }}`,
-  });
+  printForgetNotices(
+    report,
+    (stream) => suggested`relight forget --stream ${shownNames().inText(stream)} ${{ typed }}`,
+  );
   for (const text of describeLogRest(withoutContradictions(result.log))) printWarning(`${text}.\n`);
   return report;
 }

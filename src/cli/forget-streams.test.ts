@@ -75,13 +75,13 @@ describe("forget with retention per stream", () => {
     const json = checkedJson(server.directory, () => "repository");
     const forget = (...args: string[]) => json(0, "forget", "--agent-config", file, ...args);
 
-    const preview = await forget("--dry-run");
+    await forget("--dry-run");
     await repository.snapshots();
-    assert.deepEqual([preview.changes_format, repository.timeline?.expiry.isPerStream], [true, false]);
+    assert.equal(repository.timeline?.expiry.isPerStream, false);
     const refused = await runRelight(server.directory, ["forget", "--agent-config", file]);
     assert.match(refused.stderr, /relight forget --dry-run.*relight forget --stream '\*'/s);
     assert.equal(await readRecordedPolicy(repository), undefined);
-    assert.equal((await forget("--stream", "LO*")).changes_format, true);
+    await forget("--stream", "LO*");
     // Another host, without the file.
     await (await openRepository(store.address)).forget({ last: 3 });
     assert.deepEqual(

@@ -11,7 +11,7 @@ function parsed(line: string): Readonly<Record<string, unknown>> {
   const program = buildProgram();
   let flags = {};
   for (const command of everyCommand(program)) {
-    command.exitOverride();
+    command.exitOverride().configureOutput({ writeErr: () => {} });
     if (command.commands.length === 0 || command.options.length > 0) {
       command.action(() => {
         flags = command.optsWithGlobals();
@@ -25,29 +25,31 @@ function parsed(line: string): Readonly<Record<string, unknown>> {
 it("every flag of every help is declared, and every declared one is used", () => {
   const shown = everyCommand(buildProgram()).flatMap(({ options }) => options.filter(({ hidden }) => !hidden));
   const ofStores = storeOptions.flatMap(({ words }) => [`--${words.join("-")}`, `--to-${words.join("-")}`]);
-  const declared = Object.values(flagDeclarations).flatMap(({ name, isHidden }) => (isHidden ? [] : name));
+  const declared = Object.values(flagDeclarations).map(({ name }) => name);
   const used = new Set(shown.flatMap(({ long = "" }) => (ofStores.includes(long) ? [] : long)));
   assert.deepEqual([...used].sort(), [...new Set([...declared, "--version"])].sort());
 });
 
-it("the released spellings mean what the ones in the help mean", () => {
-  const time = "2026-12-18T03:10:00Z";
-  for (const [released, shown] of [
-    [`undo S --to ${time} --yes --json`, `undo S --at ${time} -y -j`],
-    ["restore latest --until-seq 7 --repo /r", "restore latest --last-seq 7 -r /r"],
-    ["archive convert a b --from-seq 2 --rename B --to v1", "archive convert a b --first-seq 2 --as B --to v1"],
-    ["archive extract a b --name B", "archive extract a b --as B"],
-    ["verify --subset 5%", "verify --read-data-subset 5%"],
-    ["forget --keep-moments 3d", "forget --keep-point-in-time 3d"],
-    ["web --sign-in u --behind-proxy https://a", "web --users-file u --public-url https://a"],
-    ["agent --config f", "agent --agent-config f"],
-    ["status --config f", "--agent-config f status"],
-    ["--tls-first stream ls --domain hub", "stream ls --tlsfirst --js-domain hub"],
-  ] as const) {
-    assert.deepEqual(parsed(released), parsed(shown), released);
+it("the spellings of the nats CLI and restic mean what the ones in the help mean", () => {
+  assert.deepEqual(parsed("restore latest --repo /r"), parsed("restore latest -r /r"));
+  assert.deepEqual(parsed("--tls-first stream ls --domain hub"), parsed("stream ls --tlsfirst --js-domain hub"));
+});
+
+it("a removed flag is unknown, and is not taken for another one", () => {
+  for (const [command, ...flags] of [
+    ["undo S", "--to"],
+    ["restore latest S", "--to", "--until-seq", "--until-time", "--rename", "--name"],
+    ["archive convert a b", "--from-seq", "--until-seq", "--until-time", "--rename", "--name"],
+    ["archive extract a b", "--name"],
+    ["verify", "--subset"],
+    ["forget", "--keep-moments"],
+    ["web", "--sign-in", "--behind-proxy"],
+    ["cluster apply", "--release"],
+    ["agent", "--config"],
+    ["status", "--config"],
+  ]) {
+    for (const flag of flags) assert.throws(() => parsed(`${command} ${flag} 1`), { code: "commander.unknownOption" });
   }
-  assert.equal(parsed("restore latest S --config f").config, "f");
-  assert.equal(parsed("restore latest S --config f").agentConfig, undefined);
 });
 
 it("each command that opens a repository takes --repo and the agent's file, and each that asks takes -y", () => {

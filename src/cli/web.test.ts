@@ -47,14 +47,18 @@ describe("relight web", () => {
         text: "One is back.\nTwo is not.",
       });
       const place = ["-r", repository.store.address];
-      const [open, changes, json, user] = await Promise.all([
+      const [open, noUsers, badUrl, changes, json, user] = await Promise.all([
         runRelight(directory, ["web", "--listen", "0.0.0.0:0", ...place]),
+        runRelight(directory, ["web", "--listen", "0.0.0.0:0", "--users-file", "absent", ...place]),
+        runRelight(directory, ["web", "--listen", "0.0.0.0:0", "--public-url", "ftp://a.example", ...place]),
         runRelight(directory, ["web", "changes", ...place]),
         runRelight(directory, ["web", "changes", "--json", ...place]),
         runRelight(directory, ["web", "user", "alice", "--json"]),
       ]);
       assert.deepEqual([open.code, changes.code, user.code], [2, 0, 2]);
       assert.match(open.stderr, /requires authentication, because 0\.0\.0\.0 is reachable from other hosts/);
+      assert.match(noUsers.stderr, /absent/);
+      assert.match(badUrl.stderr, /a\.example/);
       assert.match(changes.stdout, / alice +Restore of ORDERS: begun$/m);
       assert.match(changes.stdout, /ORDERS: done\n +One is back\.\n +Two is not\.$/m);
       new ShippedSchemas().check("web-changes", summaryOf(json));

@@ -49,7 +49,7 @@ describe("a stream with the mark of a restore", () => {
     assert.equal(await runOf(config), undefined);
   });
 
-  it("is not called killed by a user who may not ask, nor beside a merge of an earlier release", async () => {
+  it("is not called killed by a user who may not ask", async () => {
     const config = await create(setAside(open("C"), "blocked"));
     const settings = resolveConnectionSettings(
       { server: server.url, user: "narrow", password: "x", context: false },
@@ -57,10 +57,6 @@ describe("a stream with the mark of a restore", () => {
     );
     await using narrow = await logIn({}, { settings });
     assert.equal(await runOf(config, narrow), "unknown");
-    await using earlier = await openTestSession(server.url);
-    earlier.api.connection.subscribe("_INBOX.relight-merge");
-    await earlier.api.connection.flush();
-    assert.equal(await runOf(config), "unknown");
   });
 
   it("may be half-made or temporary, and then the lock of the restored stream counts", async () => {

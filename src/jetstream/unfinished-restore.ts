@@ -86,20 +86,12 @@ export async function restoreRun(api: JetStreamApi, stream: string): Promise<Unf
   try {
     // A busy process may miss one question.
     if ((await isStreamLocked(api, stream)) || (!isRefused && (await isStreamLocked(api, stream)))) return "running";
-    return isRefused || (await mayRunEarlierRelease(api)) ? "unknown" : "killed";
+    return isRefused ? "unknown" : "killed";
   } catch {
     return "unknown";
   } finally {
     listening.stop();
   }
-}
-
-/** A merge of an earlier release holds no lock, but listens on this subject. The server says at once if nobody does. */
-async function mayRunEarlierRelease({ connection, inboxPrefix = "_INBOX" }: JetStreamApi): Promise<boolean> {
-  return await connection.request(`${inboxPrefix}.relight-merge`, "", { timeout: 250 }).then(
-    () => true,
-    (error: Error) => error.name === "TimeoutError",
-  );
 }
 
 const causes: Readonly<Record<UnfinishedRestore["run"], string>> = {

@@ -61,12 +61,11 @@ describe("restoreSources", () => {
   });
 });
 
-it("withTimes keeps the bounds of the first run, and --until-time inclusive", () => {
+it("withTimes keeps the bounds of the first run", () => {
   const time = "1970-01-01T00:00:01Z";
   const choices = { cut: { select: { lastSequence: 5 } } };
   assert.deepEqual(withTimes(choices, {}), choices);
   assert.deepEqual(withTimes(choices, { before: time }).cut.select, { lastSequence: 5, before: 1_000_000_000n });
-  assert.deepEqual(withTimes(choices, { untilTime: time }).cut.select, { lastSequence: 5, before: 1_000_000_001n });
   assert.deepEqual(withTimes({}, { after: time }), { start: { time: 1_000_000_000n } });
 });
 

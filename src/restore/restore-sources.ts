@@ -147,8 +147,7 @@ export async function openRecord(
 export function withTimes<Chosen extends Pick<Choices, "cut" | "start">>(choices: Chosen, times: Times): Chosen {
   const { start, cut } = choices;
   const startTime = parseRfc3339(times.after ?? "");
-  const inclusiveEnd = parseRfc3339(times.untilTime ?? "");
-  const exclusiveEnd = inclusiveEnd === undefined ? parseRfc3339(times.before ?? "") : inclusiveEnd + 1n;
+  const exclusiveEnd = parseRfc3339(times.before ?? "");
   const withStart = startTime === undefined ? choices : { ...choices, start: { ...start, time: startTime } };
   if (exclusiveEnd === undefined) return withStart;
   return { ...withStart, cut: { ...cut, select: { ...cut?.select, before: exclusiveEnd } } };

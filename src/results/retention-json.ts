@@ -17,8 +17,6 @@ export interface ForgetJson {
   readonly policy?: readonly RetentionRuleJson[] | undefined;
   /** The configuration file differs from the policy that an agent has recorded. Both were applied. */
   readonly policy_conflict?: true | undefined;
-  /** Releases up to 1.2.0 refuse the repository after this run, but did not before. */
-  readonly changes_format?: true | undefined;
   /** The result of `--prune`. */
   readonly prune?: PruneJson | undefined;
 }

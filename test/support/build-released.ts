@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { copyFile, readFile, symlink, writeFile } from "node:fs/promises";
+import { copyFile, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
@@ -18,14 +18,13 @@ export function hasCommit(commit: string): Promise<boolean> {
   );
 }
 
-/** Builds a release from git in an empty directory, with this checkout's packages. Returns its `bin/relight.js`. */
+/** Builds a release from git in an empty directory, with the packages of its own lock file. Returns its `bin/relight.js`. */
 export async function buildReleased(commit: string, directory: string): Promise<string> {
   const archive = join(directory, "source.tar");
   await run("git", ["archive", "--output", archive, commit], { cwd: root });
   await run("tar", ["-xf", archive], { cwd: directory });
-  await symlink(join(root, "node_modules"), join(directory, "node_modules"), "junction");
+  await run("npm", ["ci", "--ignore-scripts", "--no-audit"], { cwd: directory });
   await skipTypeCheck(join(directory, "tsconfig.build.json"));
-  // Its own scripts/run.mjs might install packages, and those are this checkout's.
   const build = ["scripts/package/build.ts", "scripts/build.ts"].find((path) => existsSync(join(directory, path)));
   const kernels = (await reuseKernels(commit, directory)) ? [] : ["scripts/build-kernels.mjs"];
   for (const script of [...kernels, String(build)]) {

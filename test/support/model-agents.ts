@@ -3,7 +3,6 @@ import { workUnderLease } from "../../src/agent/work-under-lease.ts";
 import { isRelightError, RelightError } from "../../src/errors.ts";
 import { Lease } from "../../src/repository/leases/lease.ts";
 import { deletionRefused, type Store, type StoredObject } from "../../src/repository/store/store.ts";
-import { ReleasedLease } from "./released-lease.ts";
 import { TestClock } from "./test-clock.ts";
 
 export interface WorldOptions {
@@ -143,8 +142,8 @@ export class ModelAgent {
     };
   }
 
-  /** Rejects if it works while another agent may. `isReleased`: it is of the first release. */
-  async live({ isReleased = false } = {}): Promise<void> {
+  /** Rejects if it works while another agent may. */
+  async live(): Promise<void> {
     const world = this.#world;
     const { time, work, options } = world;
     const now = (): number => time.now() * this.#rate + this.#offset;
@@ -155,7 +154,7 @@ export class ModelAgent {
       after: () => assert.fail(),
       every: () => assert.fail(),
     };
-    const lease = new (isReleased ? ReleasedLease : Lease)(this.#store, Buffer.from(this.name), clock);
+    const lease = new Lease(this.#store, Buffer.from(this.name), clock);
     world.leases.set(this.name, lease);
     const failure = Promise.withResolvers<never>();
     const working = workUnderLease(lease, { signal: this.ending.signal, clock }, async (signal) => {

@@ -146,9 +146,6 @@ serviceAccount:
   labels: {}
   # Mount the Kubernetes API token. Relight does not use it.
   automount: false
-# Aliases of serviceAccount.name and serviceAccount.annotations.
-serviceAccountName: ""
-serviceAccountAnnotations: {}
 
 # Added to all resources and pods.
 commonLabels: {}

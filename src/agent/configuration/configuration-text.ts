@@ -45,8 +45,8 @@ const plainer: Partial<Record<YAMLError["code"], string>> = {
 /** A file with more faults is no configuration at all. */
 const maxFaults = 50;
 
-/** "loseAtMost", "lose_at_most" and "lose-at-most" are the same. */
-export const plainly = (name: string): string => name.toLowerCase().replace(/[-_\s]/g, "");
+/** "keepDaily", "keep_daily" and "keep-daily" are the same. */
+export const plainly = (name: string): string => name.toLowerCase().replace(/[-_]/g, "");
 
 export const nameOf = (key: unknown): string =>
   showBraces(isScalar(key) ? (key.source ?? String(key.value)) : String(key));

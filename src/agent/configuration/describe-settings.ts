@@ -29,7 +29,7 @@ export function describeSettings(settings: AgentSettings, now: Date): readonly D
     { what: "backup", text: when(backup) },
     { what: "verify", text: when(verify.when, `reads ${Number((verify.share * 100).toFixed(4))}% of the data`) },
     ...(replicas
-      ? [{ what: "verify replicas", text: when(replicas.when, `reads up to ${formatBytes(replicas.bytes)}`) }]
+      ? [{ what: "replica verification", text: when(replicas.when, `reads up to ${formatBytes(replicas.bytes)}`) }]
       : []),
     { what: "drill", text: when(drill) },
     { what: "retention", text: when(retention.when, describeRules(retention.policy)) },

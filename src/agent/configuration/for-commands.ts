@@ -7,6 +7,7 @@ import {
   accountKeys,
   type Configuration,
   choiceKeys,
+  configurationKind,
   copyKeys,
   copyPlaceKeys,
   keepKeys,
@@ -18,7 +19,7 @@ import {
   siteKeys,
   siteNameKeys,
 } from "./keys.ts";
-import { type Keys, named, optional, section, type Values } from "./kinds.ts";
+import { findUnknownKeys, type Keys, named, optional, section, type Values } from "./kinds.ts";
 import { parseKeepRules } from "./retention.ts";
 import {
   type AgentSettings,
@@ -41,6 +42,15 @@ function readPart<Known extends Keys>(text: ConfigurationText, known: Known): Va
   const values = section(known, { amongOthers: true }).read(text.root, text);
   text.throwFaults();
   return values as Values<Known>;
+}
+
+/**
+ * Call this before a command acts on the file. `readPart` skips the keys that it does not know, so a misspelt
+ * `include` or `js_domain` would otherwise select other streams without a word. Throws CONFIGURATION_INVALID.
+ */
+export function checkKeyNames(text: ConfigurationText): void {
+  findUnknownKeys(configurationKind, text.root, text);
+  text.throwFaults();
 }
 
 export const readRepository = (text: ConfigurationText): RepositorySettings => repositoryOf(readPart(text, placeKeys));
@@ -70,6 +80,7 @@ export function readCopy(text: ConfigurationText, name: string): RepositorySetti
 }
 
 export function readConnections(text: ConfigurationText): Connections {
+  checkKeyNames(text);
   const connections = connectionsOf(readPart(text, { ...accountKeys, ...siteKeys }), text);
   text.throwFaults();
   return connections;
@@ -77,6 +88,7 @@ export function readConnections(text: ConfigurationText): Connections {
 
 /** Where the web UI is, and whether it has users. */
 export function readWebAddress(text: ConfigurationText): Pick<AgentSettings, "listen" | "page"> {
+  checkKeyNames(text);
   const { listen, web } = readPart(text, { listen: keys.listen, web: keys.web });
   return { listen, page: pageSettingsOf(web) };
 }

@@ -5,96 +5,54 @@ import { parse } from "yaml";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { ConfigurationText } from "./configuration-text.ts";
 import { exampleFile } from "./example-file.ts";
-import { readFileTargets } from "./for-commands.ts";
-import { configurationKind } from "./keys.ts";
+import { checkKeyNames, readFileTargets } from "./for-commands.ts";
 import { type AgentSettings, readSettings } from "./settings.ts";
 
 const path = "/etc/relight/relight.yaml";
 const head = "server: nats://127.0.0.1:4999\nrepository: /backups\n";
 const read = (text: string): AgentSettings => readSettings(head + text, path);
 
-const readSample = (name: string): string =>
-  readFileSync(new URL(`../../../testdata/released/configuration/${name}`, import.meta.url), "utf8");
-
-/** Independent of the key definitions, so that a wrong alias fails. */
-const renames: Readonly<Record<string, string>> = {
-  "lose at most": "rpo",
-  "back within": "rto",
-  streams: "include",
-  "time zone": "timezone",
-  "keep moments": "keep_point_in_time",
-  page: "web",
-  "sign in": "users_file",
-  certificate: "tls_cert",
-  "certificate key": "tls_key",
-  "behind proxy": "public_url",
-};
-
-const toSnakeCase = (text: string): string =>
-  text.replace(/(?<=^ *)[a-z][a-z\d ]*(?=:)/gm, (name) => renames[name] ?? name.replaceAll(" ", "_"));
-
-function readValues(content: string): unknown {
-  const text = new ConfigurationText(content, path);
-  const values = configurationKind.read(text.root, text);
-  text.throwFaults();
-  assert.deepEqual(text.warnings, []);
-  return values;
-}
-
-describe("configuration files of release 1.2.0", () => {
-  for (const name of ["SLACK_WEBHOOK", "NATS_PASSWORD", "NATS_TOKEN"]) process.env[name] = "https://example.com/secret";
-
-  it("have the same value for every key as their snake_case twins", () => {
-    const released = readSample("example.yaml");
-    assert.deepEqual(readValues(released), readValues(toSnakeCase(released)));
-  });
-
-  for (const [name, releasedSettings] of Object.entries(JSON.parse(readSample("settings.json")))) {
-    it(`${name} and its twin produce the settings that 1.2.0 produced`, () => {
-      const settings = readSettings(readSample(name), path);
-      assert.partialDeepStrictEqual(JSON.parse(JSON.stringify(settings)), releasedSettings);
-      // The example sets every key, so its repository and its copy each have two password sources.
-      const places = name === "example-compatible.yaml" ? ["21:19", "70:23"] : [];
-      const warning = "`password_command` is ignored because `password_file` is also set; remove one of them";
-      assert.deepEqual(
-        settings.warnings,
-        places.map((place) => `${path}:${place}: ${warning}`),
-      );
-      assert.deepEqual(readSettings(toSnakeCase(readSample(name)), path), settings);
-    });
-  }
-
-  it("match the JSON Schema, which lists only the new names", () => {
-    const released = readSample("example.yaml");
-    const hyphenated = released.replace(/(?<=^ *[a-z][a-z\d ]*) (?=[a-z ]+:)/gm, "-");
-    for (const text of [released, hyphenated, toSnakeCase(released)]) new ShippedSchemas().check("agent", parse(text));
-    const listed = Object.keys(configurationKind.schema.properties as object);
-    assert.deepEqual(
-      listed.filter((name) => name.includes(" ") || name in renames),
-      [],
-    );
-  });
-});
-
 describe("key names", () => {
-  it("are snake_case in the example, which points to the JSON Schema", () => {
+  it("are in the JSON Schema that the example points to", () => {
     const example = exampleFile();
-    const keyLines = example.replace(/^#(?=\w| {2})/gm, "");
-    assert.equal(toSnakeCase(keyLines), keyLines);
     const [, schemaUrl = ""] = /^# yaml-language-server: \$schema=(.+)/.exec(example) ?? [];
     assert.match(readFileSync(new URL(schemaUrl), "utf8"), /"rpo"/);
   });
 
-  it("cannot be set under two spellings, also for commands that read only some keys", () => {
-    const both = "streams: [A]\ninclude: [B]";
-    assert.throws(() => read(both), /4:1: "streams" and "include" are the same setting/);
-    assert.throws(() => readFileTargets(new ConfigurationText(both, path)), /"streams" and "include"/);
-    assert.throws(() => read("web: {tls_cert: a, certificate: b}"), /"tls_cert" and "certificate"/);
-    assert.throws(() => read("password file: a\npassword_file: b"), /"password file" and "password_file"/);
+  it("may have another case or hyphens, but cannot be set twice", () => {
+    assert.equal(read("passwordFile: /a").repository.passwordFile, "/a");
+    new ShippedSchemas().check("agent", parse(`${head}retention: {keep-point_in-time: 2d}`));
+    const both = "include: [A]\nInclude: [B]";
+    assert.throws(() => read(both), /4:1: "include" and "Include" are the same setting/);
+    assert.throws(() => readFileTargets(new ConfigurationText(both, path)), /"include" and "Include"/);
   });
 
-  it("keep a former name inside its own section", () => {
-    assert.throws(() => read("certificate: a"), /move it under "web"/);
+  const removed: readonly (readonly [name: string, text: string])[] = [
+    ["streams", "streams: [A]"],
+    ["page", "page: {}"],
+    ["lose at most", "lose at most: 5m"],
+    ["lose_at_most", "targets: {A: {lose_at_most: 5m}}"],
+    ["back within", "back within: 5m"],
+    ["keep moments", "retention: {keep moments: 2d}"],
+    ["time zone", "backup: {cron: 0 3 * * *, time zone: UTC}"],
+    ["sign in", "web: {sign in: users}"],
+    ["certificate", "web: {certificate: a}"],
+    ["certificate key", "web: {certificate key: a}"],
+    ["behind proxy", "web: {behind proxy: 'https://a'}"],
+    ["js domain", "js domain: hub"],
+    ["password file", "copies: {far: {repository: /far, password file: a}}"],
+  ];
+  for (const [name, text] of removed) {
+    it(`do not include "${name}", for the agent and for commands that read only some values`, () => {
+      const error = new RegExp(`unknown key "${name}"`);
+      assert.throws(() => read(text), error);
+      assert.throws(() => checkKeyNames(new ConfigurationText(head + text, path)), error);
+    });
+  }
+
+  it("are checked without the variables of the values", () => {
+    const text = `${head}alarms: {slack: $UNSET_WEBHOOK}\ntargets: {A: {rpo: x}}\ncopies: {far: {repository: /far}}`;
+    assert.doesNotThrow(() => checkKeyNames(new ConfigurationText(text, path)));
   });
 });
 
@@ -116,6 +74,7 @@ describe("suggestions", () => {
     ["retention: {daily: 7}", 'did you mean "keep_daily"?'],
     ["targets: {A: {retention: {last: 7}}}", 'did you mean "keep_last"?'],
     ["password_cmd: x", 'did you mean "password_command"?'],
+    ["retention: {keep point in time: 2d}", 'did you mean "keep_point_in_time"?'],
     ["inlcude: [A]", 'did you mean "include"?'],
     ["excludes: [A]", 'did you mean "exclude"?'],
   ];
@@ -153,7 +112,7 @@ describe("warnings", () => {
   });
 
   it("say that password_file overrides password_command, and change nothing", () => {
-    const { warnings, repository } = read("password file: /secret\npassword command: pass nats");
+    const { warnings, repository } = read("password_file: /secret\npassword_command: pass nats");
     assert.match(warnings.join(), /:4:\d+: `password_command` is ignored/);
     assert.deepEqual([repository.passwordFile, repository.passwordCommand], ["/secret", "pass nats"]);
     const copy = "copies:\n  far:\n    repository: /far\n    password_command: pass far\n";

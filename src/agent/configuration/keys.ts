@@ -2,7 +2,6 @@ import { Flag } from "../../hints/flag.ts";
 import { addressForms, storeOptions } from "../../repository/store/store-kinds.ts";
 import * as time from "./durations.ts";
 import {
-  formerly,
   type Keys,
   type Kind,
   list,
@@ -21,10 +20,7 @@ import * as of from "./scalars.ts";
 const whenKeys = {
   every: optional(time.short, "5m", "Interval between runs."),
   cron: optional(of.cron, '"0 3 * * *"', "Cron schedule, instead of `every`."),
-  timezone: formerly(
-    "time zone",
-    optional(of.timeZone, "Europe/Berlin", "Time zone for `cron`. Default: the host's time zone."),
-  ),
+  timezone: optional(of.timeZone, "Europe/Berlin", "Time zone for `cron`. Default: the host's time zone."),
 } satisfies Keys;
 
 export const parallelKeys = {
@@ -65,13 +61,10 @@ export const keepKeys = {
   keep_weekly: optional(of.count, "52", "Keep the last n weekly backups."),
   keep_monthly: optional(of.count, "24", "Keep the last n monthly backups."),
   keep_yearly: optional(of.count, "7", "Keep the last n yearly backups."),
-  keep_point_in_time: formerly(
-    "keep moments",
-    optional(
-      time.age,
-      "7d",
-      "How long to keep point-in-time recovery data for continuously backed-up streams. Default: 2d.",
-    ),
+  keep_point_in_time: optional(
+    time.age,
+    "7d",
+    "How long to keep point-in-time recovery data for continuously backed-up streams. Default: 2d.",
   ),
 } satisfies Keys;
 
@@ -80,8 +73,8 @@ const streamRetentionKeys = {
 } satisfies Keys;
 
 const targetKeys = {
-  rpo: formerly("lose at most", optional(time.short, "5m", "Recovery point objective for the matching streams.")),
-  rto: formerly("back within", optional(time.short, "10m", "Recovery time objective for the matching streams.")),
+  rpo: optional(time.short, "5m", "Recovery point objective for the matching streams."),
+  rto: optional(time.short, "10m", "Recovery time objective for the matching streams."),
   priority: optional(of.count, "1", "Streams with a higher priority are restored first by `relight restore`."),
   ...streamRetentionKeys,
 } satisfies Keys;
@@ -185,9 +178,10 @@ export const copyKeys = {
 
 /** Which streams are backed up. */
 export const choiceKeys = {
-  include: formerly(
-    "streams",
-    optional(list(of.stream), '[ORDERS, "KV_*"]', "Streams to back up. `*` is a wildcard. Default: all streams."),
+  include: optional(
+    list(of.stream),
+    '[ORDERS, "KV_*"]',
+    "Streams to back up. `*` is a wildcard. Default: all streams.",
   ),
   exclude: optional(list(of.stream), '["TMP_*"]', "Streams to exclude from backups."),
   expect_purges: optional(
@@ -209,18 +203,12 @@ export const choiceKeys = {
 
 /** What the backups promise. */
 export const promiseKeys = {
-  rpo: formerly(
-    "lose at most",
-    optional(
-      time.short,
-      "15m",
-      "Recovery point objective: the maximum acceptable data loss. By default, backups run three times per RPO interval.",
-    ),
+  rpo: optional(
+    time.short,
+    "15m",
+    "Recovery point objective: the maximum acceptable data loss. By default, backups run three times per RPO interval.",
   ),
-  rto: formerly(
-    "back within",
-    optional(time.short, "1h", "Recovery time objective: the maximum acceptable time to restore a stream."),
-  ),
+  rto: optional(time.short, "1h", "Recovery time objective: the maximum acceptable time to restore a stream."),
   targets: optional(
     named("ORDERS", section(targetKeys), { checkName: of.checkTargetName }),
     "",
@@ -229,27 +217,22 @@ export const promiseKeys = {
 } satisfies Keys;
 
 const webKeys = {
-  users_file: formerly(
-    "sign in",
-    optional(
-      of.path,
-      "users",
-      "File that lists the web UI's users. To add one, append the output of `relight web user NAME`.",
-    ),
+  users_file: optional(
+    of.path,
+    "users",
+    "File that lists the web UI's users. To add one, append the output of `relight web user NAME`.",
   ),
   allow: optional(
     list(of.change),
     "[backup, restore, recover]",
     "Actions that signed-in users can run. `restore` and `recover` also allow `backup`. Default: none.",
   ),
-  tls_cert: formerly(
-    "certificate",
-    optional(of.path, "tls.crt", "TLS certificate file. Access from other hosts requires TLS."),
-  ),
-  tls_key: formerly("certificate key", optional(of.path, "tls.key", "Private key file for `tls_cert`.")),
-  public_url: formerly(
-    "behind proxy",
-    optional(of.link, "https://relight.example.com", "Public URL of the web UI, if a reverse proxy terminates TLS."),
+  tls_cert: optional(of.path, "tls.crt", "TLS certificate file. Access from other hosts requires TLS."),
+  tls_key: optional(of.path, "tls.key", "Private key file for `tls_cert`."),
+  public_url: optional(
+    of.link,
+    "https://relight.example.com",
+    "Public URL of the web UI, if a reverse proxy terminates TLS.",
   ),
 } satisfies Keys;
 
@@ -396,13 +379,10 @@ export const keys = {
     "URL to ping after each fully successful backup. Use it with a monitor that alerts when the pings stop.",
   ),
   listen: usual(of.address, "127.0.0.1:8420", "Listen address for the web UI, /metrics, /healthz and /readyz."),
-  web: formerly(
-    "page",
-    usual(
-      section(webKeys, { note: "the web UI is always enabled, at the `listen` address" }),
-      "",
-      "Access to the web UI. Default: read-only, from this host only, with the token from `relight web url`.",
-    ),
+  web: usual(
+    section(webKeys, { note: "the web UI is always enabled, at the `listen` address" }),
+    "",
+    "Access to the web UI. Default: read-only, from this host only, with the token from `relight web url`.",
   ),
 } satisfies Keys;
 

@@ -1,7 +1,6 @@
 import { isMap, isScalar, isSeq, Scalar } from "yaml";
 import { parseWrittenDuration } from "../../time/duration.ts";
 import { type ConfigurationText, nameOf, plainly } from "./configuration-text.ts";
-import { aliasPattern, keySpellings } from "./key-names.ts";
 import { unknownKey } from "./unknown-key.ts";
 import { expandVariables, showBraces, type Variables } from "./variables.ts";
 
@@ -11,6 +10,8 @@ export interface Kind<Value> {
   readonly schema: Readonly<Record<string, unknown>>;
   /** Of a section. */
   readonly keys?: Keys;
+  /** The user chooses the names, and `keys` has one example. */
+  readonly hasFreeNames?: true;
   /** The value is a secret, or can hold one. `setup` keeps it out of a ConfigMap. */
   readonly isSecret?: boolean | undefined;
   /** Of a section: describes its map for an error, with an example that preserves the meaning of `written`. */
@@ -27,8 +28,6 @@ export interface Key<Value> {
   /** A value for the example file: the default where there is one. */
   readonly example: string;
   readonly presence: "required" | "optional" | "usual";
-  /** The name up to release 1.2.0, which stays valid. Not needed where only the separator has changed. */
-  readonly formerName?: string;
 }
 
 export type Keys = Readonly<Record<string, Key<unknown>>>;
@@ -47,8 +46,6 @@ export const optional = <Value>(kind: Kind<Value>, example: string, about: strin
 /** Has a default, which is the example. */
 export const usual = <Value>(kind: Kind<Value>, example: string, about: string): Key<Value> =>
   ({ kind, about, example, presence: "usual" }) as Key<Value>;
-
-export const formerly = <Value>(formerName: string, key: Key<Value>): Key<Value> => ({ ...key, formerName });
 
 const labelled = (keyName: string | undefined, message: string): string =>
   keyName ? `${keyName}: ${message}` : message;
@@ -124,6 +121,18 @@ export function list<Value>(kind: Kind<Value>): Kind<readonly Value[]> {
 export const secretNames = (keys: Keys): readonly string[] =>
   Object.entries(keys).flatMap(([name, { kind }]) => (kind.isSecret ? [name] : secretNames(kind.keys ?? {})));
 
+/** Records an error for each unknown key at any depth. It reads no value, so it needs no variable. */
+export function findUnknownKeys({ keys, hasFreeNames }: Kind<unknown>, node: unknown, text: ConfigurationText): void {
+  const map = text.follow(node);
+  if (!keys || !isMap(map)) return;
+  for (const { key, value } of map.items) {
+    const spelling = nameOf(key);
+    const known = Object.entries(keys).find(([name]) => hasFreeNames || plainly(name) === plainly(spelling));
+    if (known) findUnknownKeys(known[1].kind, value, text);
+    else text.wrong(key, unknownKey(spelling, keys));
+  }
+}
+
 const duplicateKey = (first: string, second: string): string =>
   first === second ? `duplicate key "${first}"` : `"${first}" and "${second}" are the same setting; remove one of them`;
 
@@ -148,6 +157,7 @@ export function named<Value>(
 ): Kind<ReadonlyMap<string, Value>> {
   return {
     keys: { [example]: optional(kind, "", "") },
+    hasFreeNames: true,
     isSecret: kind.isSecret,
     schema: {
       type: "object",
@@ -188,15 +198,16 @@ interface SectionOptions<Name> {
   readonly note?: string;
 }
 
-/** Known keys with their values, in any spelling. A section without any is the same as none. */
+/** Does not match the name itself, because strict validators reject a pattern that overlaps with `properties`. */
+const hyphenatedPattern = (name: string): string => `^(?!${name}$)${name.replaceAll("_", "[_-]")}$`;
+
+/** Known keys with their values, in any case and with any separator. A section without any is the same as none. */
 export function section<Known extends Keys>(
   keys: Known,
   { amongOthers = false, only, mainKey, note }: SectionOptions<keyof Known & string> = {},
 ): Kind<Values<Known>> {
   const all = Object.entries(keys);
-  const bySpelling = new Map(
-    all.flatMap((entry) => keySpellings(...entry).map((name) => [plainly(name), entry] as const)),
-  );
+  const bySpelling = new Map(all.map((entry) => [plainly(entry[0]), entry]));
   const needed = all.filter(([, { presence }]) => presence === "required").map(([name]) => name);
   const isRead = (name: string): boolean => only?.includes(name) ?? true;
   const describeMap = (written: string): string =>
@@ -211,10 +222,7 @@ export function section<Known extends Keys>(
       ),
       // Editors accept these names, but do not offer them.
       patternProperties: Object.fromEntries(
-        all.flatMap(([name, key]) => {
-          const pattern = aliasPattern(name, key);
-          return pattern ? [[pattern, key.kind.schema]] : [];
-        }),
+        all.flatMap(([name, { kind }]) => (name.includes("_") ? [[hyphenatedPattern(name), kind.schema]] : [])),
       ),
       ...(needed.length > 0 ? { required: needed } : {}),
       additionalProperties: false,

@@ -53,9 +53,9 @@ describe("retention in the configuration", () => {
 
   it("RT-30: matches retention and the other targets independently", () => {
     const targets = {
-      "*": { lose_at_most: "1m", priority: 2, retention: { keep_daily: 9 } },
+      "*": { rpo: "1m", priority: 2, retention: { keep_daily: 9 } },
       LEDGER: { retention: { keep_yearly: 7 } },
-      ORDERS: { back_within: "5m" },
+      ORDERS: { rto: "5m" },
     };
     const settings = read(stringify({ targets }));
     const targetOf = targetFinder({ ...settings.targets, accounts: [] });
@@ -73,9 +73,9 @@ describe("retention in the configuration", () => {
     assert.deepEqual(readRetention(file, (address) => address.endsWith("own")).policy, copies[1]?.policy);
   });
 
-  it("gives the global rules to a stream that sets only keep_moments", () => {
+  it("gives the global rules to a stream that sets only keep_point_in_time", () => {
     const { policy } = read(
-      "retention: { keep_daily: 5 }\ntargets: { A: { retention: { keep_moments: 1d } } }",
+      "retention: { keep_daily: 5 }\ntargets: { A: { retention: { keep_point_in_time: 1d } } }",
     ).retention;
     assert.deepEqual(withoutUndefined(policy.perStream), [{ match: "A", daily: 5, momentsMs: dayMs }]);
   });

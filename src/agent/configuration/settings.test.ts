@@ -98,7 +98,7 @@ describe("the agent's configuration", () => {
 
   it("means the same in other spellings, and as editors save it", () => {
     const plain = `${head}# Caf\u00e9\u00a0“x”\nrpo: 1h\nrto: 5m\ndrill: {every: never}\nretention:\n  keep_daily: 9\n`;
-    const spelled = `${head}lose_at_most: 1\u00a0hour\nback-within: PT5M\ndrill: false\nretention: {keepDaily: 9}\nverify: on`;
+    const spelled = `${head}rpo: 1\u00a0hour\nrto: PT5M\ndrill: false\nretention: {keepDaily: 9}\nverify: on`;
     for (const other of [spelled, `\ufeff${plain.replaceAll("\n", "\r\n")}`])
       assert.deepEqual(read(other), read(plain));
     const old = read(plain.replaceAll("\n", "\r"));
@@ -148,7 +148,7 @@ describe("the agent's configuration", () => {
   it("refuses deep nesting of every kind", () => {
     for (const deep of ["[", "{a: ", "- ", "? "]) {
       assert.match(
-        faultsOf(`${head}streams:\n  ${deep.repeat(50_000)}`).join(),
+        faultsOf(`${head}include:\n  ${deep.repeat(50_000)}`).join(),
         /^4:\d+: the YAML is nested more than 200 levels deep$/,
       );
     }
@@ -157,7 +157,6 @@ describe("the agent's configuration", () => {
   const wrong: readonly (readonly [text: string, ...faults: readonly (string | RegExp)[]])[] = [
     ["", /^1:1: missing required key "repository"/],
     ["repository: /b\n", /^1:1: no NATS connection is configured/],
-    [`${head}loose-at-most: 5m\n`, '3:1: unknown key "loose-at-most"; did you mean "rpo"?'],
     [`${head}rpo: 5m\nRPO: 1h\n`, /^4:1: "rpo" and "RPO" are the same setting/],
     [`${head}targets: {A: {}, A: {}}`, '3:18: duplicate key "A"'],
     [`${head}rpo: 15M\n`, /^3:6: rpo: "15M" means 450 days; .*15min.*15mo/],
@@ -168,12 +167,12 @@ describe("the agent's configuration", () => {
     [`${head}retention: 30d\n`, /^3:12: retention: expected true, false or a map/],
     [`${head}backup: {cron: 0 0 30 2 *}\n`, /^3:16: .* never matches/],
     [`${head}exclude: A, B\n`, /^3:10: exclude: .*use a list: \["A", "B"\]/],
-    [`${head}streams: []\n`, /^3:10: `include` is an empty list/],
+    [`${head}include: []\n`, /^3:10: `include` is an empty list/],
     [`${head}password: secret\n`, /^3:11: `password` is the NATS password/],
     [`${head}token: t\ncreds: a.creds\n`, "3:8: `creds` and `token` are mutually exclusive"],
     [`${head}tls: {ca: ca.pem}\n`, /^3:1: .* similar keys: tls_ca, tls_cert/],
     [`${head}backup:\n\u00a0\u00a0every: 5m\n`, /^4:1: unexpected Unicode space/],
-    [`${head}streams:\u00a0ORDERS\n`, /^3:9: unexpected Unicode space/],
+    [`${head}include:\u00a0ORDERS\n`, /^3:9: unexpected Unicode space/],
     [`${head}identity: key.txt\u200b\n`, /^3:18: unexpected invisible character/],
     [`${head}exclude: [“TMP_*”]\n`, /^3:11: unexpected typographic quote/],
     [`${head}backup:\n\tevery: 5m\n`, /^4:1: tabs are not allowed/],
@@ -198,7 +197,7 @@ describe("the agent's configuration", () => {
     [`${head}backup:\n  every: 2h\nrpo: 5s\n`, /^4:3: the backup schedule is too infrequent/],
     [`${head}rpo: 4s\n`, /3:6: `rpo` must be at least 5s/],
     [`${head}listen: example:80\n`, /^3:9: listen: .*address/],
-    [`${head}page:\n  allow: [restore, delete]\n`, '4:20: allow: expected backup, restore or recover, got "delete"'],
+    [`${head}web:\n  allow: [restore, delete]\n`, '4:20: allow: expected backup, restore or recover, got "delete"'],
     [
       `${head}copies: {Off Site: {repository: /c}}\n`,
       "3:10: copies: names can only contain lowercase letters, digits and hyphens",
@@ -235,7 +234,7 @@ describe("the agent's configuration", () => {
     assert.deepEqual(shipped, JSON.parse(JSON.stringify(configurationKind.schema)), "npm run docs writes it");
     const schemas = new ShippedSchemas();
     schemas.check("agent", parse(`${head}backup: {every: 5m}\ntargets: {ORDERS: {rpo: 2m}}`));
-    schemas.check("agent", parse(`${head}drill: false\nlose_at_most: 1 hour\nretention: {keep-last: $COUNT}`));
+    schemas.check("agent", parse(`${head}drill: false\nrpo: 1 hour\nretention: {keep-last: $COUNT}`));
     assert.equal(schemas.accepts("agent", parse(`${head}bakup: {}`)), false);
   });
 });

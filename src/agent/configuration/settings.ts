@@ -7,8 +7,7 @@ import { systemClock } from "../../system/clock.ts";
 import { ambiguousUnit, dayMs, durationWords, hourMs } from "../../time/duration.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { ConfigurationText, nameOf } from "./configuration-text.ts";
-import { keySpellings } from "./key-names.ts";
-import { type Configuration, configurationKind, keys, type When } from "./keys.ts";
+import { type Configuration, configurationKind, type When } from "./keys.ts";
 import { copyPolicy, parseKeepRules, repositoryPolicy, retentionIsOffText } from "./retention.ts";
 import { type Connections, connectionsOf } from "./site.ts";
 
@@ -84,7 +83,7 @@ export async function loadSettings(path: string, shard?: Shard): Promise<AgentSe
   return shard ? { ...settings, shard: unlessAlone(shard) } : settings;
 }
 
-/** The only shard is an agent like any other, and shares its lease with agents of earlier releases. */
+/** The only shard is an agent like any other. */
 const unlessAlone = (shard: Shard | undefined): Shard | undefined => (shard?.count === 1 ? undefined : shard);
 
 /** Throws CONFIGURATION_INVALID. */
@@ -113,12 +112,6 @@ export function checkedWork(configuration: Configuration, text: ConfigurationTex
   return settings;
 }
 
-/** The value of a renamed top-level key, under either name. */
-const findValue = (text: ConfigurationText, name: "include" | "rpo"): unknown =>
-  keySpellings(name, keys[name])
-    .map((spelling) => text.nodeAt([spelling]))
-    .find(Boolean);
-
 /** `retention: { every: 30d }` looks like a retention period, but keeps the default of ten years. */
 function checkRetentionInterval(retention: Configuration["retention"], text: ConfigurationText): void {
   const { every = 0 } = retention;
@@ -130,7 +123,6 @@ function checkRetentionInterval(retention: Configuration["retention"], text: Con
   );
 }
 
-/** Only a warning, because 1.2.0 accepted both keys together. */
 function checkPasswordSources(configuration: Configuration, text: ConfigurationText): void {
   const check = (section: RepositoryKeys, path: readonly string[]): void => {
     if (!section.password_file || !section.password_command) return;
@@ -146,7 +138,7 @@ function checkPasswordSources(configuration: Configuration, text: ConfigurationT
 /** Finds values that are possible one by one, but not together. */
 function checkSense({ targets, backup, retention, copies }: WorkSettings, text: ConfigurationText): void {
   if (targets.streams?.length === 0)
-    text.wrong(findValue(text, "include"), "`include` is an empty list, so no stream would be backed up");
+    text.wrong(["include"], "`include` is an empty list, so no stream would be backed up");
   if (hasStreamRules(retention.policy) && twice(retention.when) === null) text.wrong(["retention"], retentionIsOffText);
   const { perStream = [] } = retention.policy;
   const policies: readonly { at: readonly string[]; policy: ConfiguredPolicy | undefined; when: Schedule }[] = [
@@ -198,7 +190,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): WorkSettings
   const loseAtMostMs = given.rpo ?? (gap === undefined ? usualLossMs : 2 * gap);
   const strictest = strictestLossMs({ loseAtMostMs, exceptions });
   if (strictest < leastLossMs) {
-    text.wrong(findValue(text, "rpo"), "`rpo` must be at least 5s");
+    text.wrong(["rpo"], "`rpo` must be at least 5s");
   }
   const losses = [loseAtMostMs, ...exceptions.flatMap((one) => one.loseAtMostMs ?? [])];
   const everyMs = Math.min(

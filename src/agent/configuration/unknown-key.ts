@@ -1,8 +1,7 @@
 import { plainly } from "./configuration-text.ts";
-import { keySpellings } from "./key-names.ts";
 
 /** The keys of a section, each with those below it. */
-type KeyTree = Readonly<Record<string, { readonly kind: { readonly keys?: KeyTree }; readonly formerName?: string }>>;
+type KeyTree = Readonly<Record<string, { readonly kind: { readonly keys?: KeyTree } }>>;
 
 /** Names from other tools, each with the key that has the same meaning here. */
 const synonyms: readonly (readonly [pattern: RegExp, key: string])[] = [
@@ -24,7 +23,7 @@ const schedule = /^(?:schedule|interval)$/;
 export function unknownKey(name: string, keys: KeyTree): string {
   // What follows the colon may be a password.
   if (name.includes(":")) return `missing space after "${name.split(":")[0]}:"`;
-  return `unknown key "${name}"; ${advice(plainly(name), keys)}`;
+  return `unknown key "${name}"; ${advice(plainly(name.replace(/\s/g, "")), keys)}`;
 }
 
 function advice(plainName: string, keys: KeyTree): string {
@@ -53,9 +52,8 @@ function advice(plainName: string, keys: KeyTree): string {
   return `valid keys: ${Object.keys(keys).join(", ")}`;
 }
 
-/** The documented names of the keys that match under any of their names. */
 const findKeys = (keys: KeyTree, matches: (plainName: string) => boolean): readonly string[] =>
-  Object.entries(keys).flatMap(([name, key]) => (keySpellings(name, key).map(plainly).some(matches) ? [name] : []));
+  Object.keys(keys).filter((name) => matches(plainly(name)));
 
 const findParents = (keys: KeyTree, plainName: string): readonly string[] =>
   Object.entries(keys)

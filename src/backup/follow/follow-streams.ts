@@ -174,7 +174,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
       const isDue = clock.monotonic() >= dueAt || hasLostServers();
       if (!isDue || clock.monotonic() < retry.at) continue;
       const error = await work().then(() => undefined, asRelightError);
-      const what = "the snapshot";
+      const what = "taking a snapshot";
       if (error && error.code !== failure?.code && !signal.aborted) onEvent({ kind: "trouble", what, error });
       if (failure && !error) onEvent({ kind: "recovered", what });
       failure = error;

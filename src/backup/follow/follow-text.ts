@@ -8,24 +8,14 @@ import type { Stall } from "./watchdog.ts";
 export const stallText = ({ since, cause }: Stall): string =>
   `no changes saved since ${timeText(since)}. Cause: ${cause.message}`;
 
-/** `what` is part of the released JSON, so only the text output uses these names. */
-const operations: ReadonlyMap<string, string> = new Map([
-  ["the snapshot", "taking a snapshot"],
-  ["the snapshot of changed streams", "taking a snapshot of changed streams"],
-  ["the store", "writing to the repository"],
-  ["the servers", "checking which site the servers belong to"],
-]);
-
-const operationOf = (what: string): string => operations.get(what) ?? `continuous backup of ${what}`;
-
 /** An event as a sentence for a log. Pure. */
 export function followText(event: FollowEvent): string {
   if (event.kind === "warning") return event.error.message;
   if (event.kind === "trouble" && event.stall)
     return `continuous backup stalled for ${event.what}: ${stallText(event.stall)}`;
   if (event.kind === "recovered" && event.stall) return `continuous backup resumed for ${event.what}`;
-  if (event.kind === "trouble") return `${operationOf(event.what)} failed: ${event.error.message}`;
-  if (event.kind === "recovered") return event.text ?? `resolved: ${operationOf(event.what)} is no longer failing`;
+  if (event.kind === "trouble") return `${event.what} failed: ${event.error.message}`;
+  if (event.kind === "recovered") return event.text ?? `resolved: ${event.what} is no longer failing`;
   if (event.kind === "interrupted")
     return `continuous backup of ${keyOf(event)} is paused until the next snapshot: ${event.reason}`;
   const every = (ms: number): string => `every ${durationWords(ms).replace(/^1 /, "")}`;

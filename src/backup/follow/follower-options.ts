@@ -17,7 +17,7 @@ export type FollowEvent =
   | ({ readonly kind: "following" } & Named & StreamPromise)
   /** A stream waits for a snapshot, which finds out what has happened to it. */
   | ({ readonly kind: "interrupted"; readonly reason: string } & Named)
-  /** `what` is "the store", an account or a stream. The follower tries again. */
+  /** `what` is the operation that failed, such as "writing to the repository". The follower tries again. */
   | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError; readonly stall?: undefined }
   /** The streams in `what` are behind, and have not moved. */
   | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError; readonly stall: Stall }

@@ -77,7 +77,9 @@ export class Follower {
     this.#offsetMs = clock.now() - clock.monotonic();
     this.#watchedAt = clock.monotonic();
     this.#promises = new GuaranteeReporter(clock);
-    this.#servers = new ConfirmedServers(options.confirmSite, (error) => this.#trouble("the servers", error));
+    this.#servers = new ConfirmedServers(options.confirmSite, (error) =>
+      this.#trouble("checking which site the servers belong to", error),
+    );
     this.#attempts = new SnapshotAttempts(clock);
     this.#spans = new FollowedSpans(repository, options.rpoOf ?? (() => followedBelowMs));
     this.#notes = options.notes && new FollowerNotes(repository, clock, options.notes);
@@ -89,7 +91,7 @@ export class Follower {
       signal,
       clock,
       shard,
-      onTrouble: (error) => this.#trouble("the store", error),
+      onTrouble: (error) => this.#trouble("writing to the repository", error),
       gather: () => {
         for (const account of this.#accounts.values()) account.spill();
       },
@@ -99,7 +101,7 @@ export class Follower {
     this.#snapshots = new WaitingSnapshots({
       clock,
       snapshot: (streams) => this.beside(streams, async (beside) => options.snapshot?.(streams, beside)),
-      onEnd: (error) => this.#trouble("the snapshot of changed streams", error),
+      onEnd: (error) => this.#trouble("taking a snapshot of changed streams", error),
     });
     const { hash } = repository;
     this.#context = {
@@ -349,7 +351,8 @@ export class Follower {
         servers: this.#servers,
         pollWithinMs: this.#options.pollWithinMs,
         isWanted: (stream) => this.#options.isWanted({ account, stream }),
-        onTrouble: (stream, error) => this.#trouble(stream ? keyOf({ account, stream }) : `account ${account}`, error),
+        onTrouble: (stream, error) =>
+          this.#trouble(`continuous backup of ${stream ? keyOf({ account, stream }) : `account ${account}`}`, error),
       });
     if (!this.#accounts.has(account))
       this.#state.strangers = this.#state.strangers.filter((one) => one.account !== account);

@@ -99,10 +99,7 @@ describe("retention of one stream's changes in the log", () => {
       const store = await copyOfRecorded({ isMerged });
       const namesBefore = await logNames(store);
       const planned = await forgetBackups(open(store), erase, { dryRun: true });
-      assert.deepEqual(
-        [planned.changesFormat, await logNames(store), await hasSecret(store)],
-        [true, namesBefore, true],
-      );
+      assert.deepEqual([await logNames(store), await hasSecret(store)], [namesBefore, true]);
       const { log } = await forgetBackups(open(store), erase);
       assert.deepEqual([log, log.left], [planned.log, []]);
       await assertErased(store);

@@ -12,7 +12,7 @@ import { flagOption } from "../options/flag-option.ts";
 import { foundConfiguration } from "../options/own-configuration.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption } from "../options/shared-options.ts";
-import { checkLabel, printTried, triedJson } from "../output/check-lines.ts";
+import { printTried, triedJson } from "../output/check-lines.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
@@ -20,6 +20,7 @@ import { type CommandContext, performCommand } from "../perform-command.ts";
 interface AgentFlags extends ShardFlags {
   readonly config: string;
   readonly check?: boolean;
+  readonly validate?: boolean;
   readonly json?: boolean;
 }
 
@@ -52,6 +53,7 @@ export function registerAgent(parent: Command): void {
     .addOption(configOption())
     .addOption(shardOption("back up and restore-test"))
     .addOption(flagOption("check"))
+    .addOption(flagOption("validate").conflicts("check"))
     .addOption(jsonOption("print one JSON line per event (schema: agent-events)"))
     .addHelpText(
       "after",
@@ -65,7 +67,8 @@ export function registerAgent(parent: Command): void {
     );
   command.action(async () => {
     const flags = flagsOf(command);
-    if (flags.check) return await performCommand(command, { ...ofTrials, call: (context) => check(context, flags) });
+    if (flags.check || flags.validate)
+      return await performCommand(command, { ...ofTrials, call: (context) => check(context, flags) });
     const reload = { now: (): void => {} };
     await performCommand(command, {
       stopping: "stopping",
@@ -139,7 +142,7 @@ interface Trials extends Partial<Understanding> {
   readonly tried: readonly Tried[];
 }
 
-async function check(context: CommandContext<Understanding>, { config, shard }: AgentFlags): Promise<Trials> {
+async function check(context: CommandContext<Understanding>, { config, shard, validate }: AgentFlags): Promise<Trials> {
   const { loadSettings } = await import("../../agent/configuration/settings.ts");
   const { trySettings } = await import("../../agent/try-settings.ts");
   const { describeSettings } = await import("../../agent/configuration/describe-settings.ts");
@@ -147,7 +150,7 @@ async function check(context: CommandContext<Understanding>, { config, shard }: 
   const settings = await loadSettings(config, shard);
   const understanding = { understood: describeSettings(settings, new Date(clock.now())), warnings: settings.warnings };
   context.onEvent(understanding);
-  return { tried: await trySettings({ signal, clock }, settings, host), ...understanding };
+  return { tried: validate ? [] : await trySettings({ signal, clock }, settings, host), ...understanding };
 }
 
 async function testAlarm({ signal, clock }: Context, config: string): Promise<Trials> {
@@ -160,7 +163,7 @@ async function testAlarm({ signal, clock }: Context, config: string): Promise<Tr
 
 const trialsRenderer: Renderer<Trials, Understanding> = {
   eventText({ understood, warnings }) {
-    for (const { what, text } of understood) printText(`ok      ${checkLabel(what)}: ${text}\n`);
+    for (const { what, text } of understood) printText(`ok      ${what}: ${text}\n`);
     for (const warning of warnings) printText(`NOTE    ${warning}\n`);
   },
   text({ tried }) {

@@ -124,7 +124,6 @@ function forgetRenderer({ dryRun = false, prune }: Flags): Renderer<ForgetOutcom
         streams: reports.some((report) => report.streams) ? streams : undefined,
         policy: reports.flatMap(({ policy = [] }) => policy),
         policy_conflict: reports.some(({ hasConflict }) => hasConflict) || undefined,
-        changes_format: reports.some(({ changesFormat }) => changesFormat) || undefined,
         prune: pruned && pruneJson(pruned),
       });
     },

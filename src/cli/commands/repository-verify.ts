@@ -28,7 +28,7 @@ import { type ProgressFlags, showProgress } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags, ProgressFlags, ShardFlags {
   readonly readData?: boolean;
-  readonly subset?: DataSubset;
+  readonly readDataSubset?: DataSubset;
   readonly acceptDamage?: boolean;
   readonly againstLive?: boolean;
   readonly exclude?: readonly string[];
@@ -72,8 +72,8 @@ export function registerRepositoryVerify(parent: Command): void {
   );
 }
 
-function validate(command: Command, { exclude, againstLive, subset }: Flags): void {
-  if (againstLive && typeof subset === "object")
+function validate(command: Command, { exclude, againstLive, readDataSubset }: Flags): void {
+  if (againstLive && typeof readDataSubset === "object")
     throw new RelightError("USAGE", `with ${Flag.againstLive}, ${Flag.subset} must be a percentage, e.g. 20%`);
   if (againstLive) checkSiteFlags(command, { isWhole: true });
   if (exclude && !againstLive) throw new RelightError("USAGE", `${Flag.exclude} requires ${Flag.againstLive}`);
@@ -82,7 +82,7 @@ function validate(command: Command, { exclude, againstLive, subset }: Flags): vo
 async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promise<Verification> {
   const { verifySites } = await import("../../repository/verify/verify-repository.ts");
   const { shard } = flags;
-  const share = flags.readData ? 1 : (flags.subset ?? 0);
+  const share = flags.readData ? 1 : (flags.readDataSubset ?? 0);
   const opened = await openSites(flags);
   const { whole, sites } = opened;
   const progress = context.showProgress();

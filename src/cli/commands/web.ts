@@ -22,7 +22,9 @@ import { connectCluster } from "../run-command.ts";
 import { tool } from "../version.ts";
 import type { UrlFlags, WebUrl } from "../web-url.ts";
 
-interface Flags extends RepositoryFlags, AccessFiles {
+interface Flags extends RepositoryFlags, Omit<AccessFiles, "signIn" | "behindProxy"> {
+  readonly usersFile?: string;
+  readonly publicUrl?: string;
   readonly listen: string;
 }
 
@@ -56,7 +58,7 @@ export function registerWeb(parent: Command): void {
         const { readAccess, requireSecureAccess } = await import("../../web/server/access/access-settings.ts");
         checkSiteFlags(command, { isWhole: true });
         const listen = listenAddress(flags.listen);
-        const access = await readAccess(flags);
+        const access = await readAccess({ ...flags, signIn: flags.usersFile, behindProxy: flags.publicUrl });
         requireSecureAccess(listen.host, access);
         const repository = await openRepositoryFromFlags(flags, { wrap: readOnlyStore });
         const { passwordFile, passwordCommand, identity } = flags;

@@ -48,7 +48,7 @@ export const commandHabits: readonly (readonly [typed: string, meant: string, wh
 export const movedFlags: readonly (readonly [typed: string, flags: string, meant: string, why: string])[] = [
   [
     "check",
-    "--read-data|--read-data-subset|--subset",
+    "--read-data|--read-data-subset",
     "verify",
     "`check` tests connections and permissions; `verify` checks the stored data",
   ],

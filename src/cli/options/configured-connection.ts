@@ -1,10 +1,12 @@
 import type { Command } from "commander";
 import type { AccountSettings } from "../../agent/configuration/accounts.ts";
 import type { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
-import { readConnections } from "../../agent/configuration/for-commands.ts";
+import { checkKeyNames, readConnections } from "../../agent/configuration/for-commands.ts";
 import type { Connections } from "../../agent/configuration/site.ts";
+import { ignoring } from "../../errors.ts";
 import { loadContext, selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { warnOnce } from "../output/print-text.ts";
 import { chooseAccount } from "./choose-account.ts";
 import {
   type ConfiguredConnections,
@@ -37,8 +39,14 @@ export async function takeConnection(
   try {
     connections = readConnections(await file());
   } catch (error) {
-    if (namesServer(command)) return undefined;
-    throw error;
+    if (!namesServer(command)) throw error;
+    const text = await file().catch(ignoring());
+    try {
+      if (text) checkKeyNames(text);
+    } catch (unknownKeys) {
+      warnOnce(`ignoring the configuration file: ${(unknownKeys as Error).message}`);
+    }
+    return undefined;
   }
   const request = connectionRequest(command);
   const choice = chooseConnection(request, withContextUrls(connections, request));

@@ -4,14 +4,13 @@ import type { MessageSelection, PayloadPattern } from "../../formats/edit/messag
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
 import { Flag } from "../../hints/flag.ts";
-import { addFlags, flagOption } from "./flag-option.ts";
+import { addFlags } from "./flag-option.ts";
 
 /** The flags of conversions and restores that cut a stream. */
 export interface CutFlags {
   readonly subject?: readonly string[];
   readonly lastSeq?: number;
   readonly before?: bigint | undefined;
-  readonly untilTime?: bigint | undefined;
   readonly firstSeq?: number;
   readonly subjectMap?: readonly SubjectRule[];
 }
@@ -46,8 +45,7 @@ export const addSelectOptions = (command: Command): Command =>
   ]);
 
 /** Adds the flags with which conversions and restores cut a stream. */
-export const addCutOptions = (command: Command): Command =>
-  addFlags(command, ["subject", "lastSeq", "before"]).addOption(flagOption("untilTime").conflicts("before"));
+export const addCutOptions = (command: Command): Command => addFlags(command, ["subject", "lastSeq", "before"]);
 
 export function selectionFromFlags(flags: SelectFlags): MessageSelection | undefined {
   const selection: MessageSelection = {
@@ -86,8 +84,7 @@ export function cutSpec(flags: CutFlags): EditSpec {
     subjects: flags.subject,
     firstSequence: flags.firstSeq,
     lastSequence: flags.lastSeq,
-    // `--until-time` is inclusive, and `before` is not.
-    before: flags.untilTime === undefined ? flags.before : flags.untilTime + 1n,
+    before: flags.before,
   };
   return { select: isEmpty(select) ? undefined : select, subjectRules: flags.subjectMap };
 }

@@ -8,7 +8,7 @@ const declarations = new WeakMap<Option, FlagDeclaration>();
 /** Makes the option of a declared flag. `help` says more exactly what the flag does in one command. */
 export function flagOption(key: FlagKey, help?: string): Option {
   const flag = flagDeclarations[key];
-  const { name, short, value, type, choices, variable, isHidden } = flag;
+  const { name, short, value, type, choices, variable } = flag;
   const usage = [short && `${short},`, name, value].filter(Boolean).join(" ");
   const option = new Option(usage, `${help ?? flag.help}${variable ? ` ($${variable})` : ""}`);
   const parse = (text: string, previous?: unknown): unknown =>
@@ -16,12 +16,8 @@ export function flagOption(key: FlagKey, help?: string): Option {
   if (type) option.argParser(parse);
   if (choices) option.choices(choices);
   if (flag.default !== undefined) option.default(parse(flag.default), type && flag.default);
-  if (flag.releasedName) {
-    const attribute = new Option(flag.releasedName).attributeName();
-    option.attributeName = () => attribute;
-  }
   declarations.set(option, flag);
-  return option.hideHelp(isHidden === true);
+  return option;
 }
 
 /** Adds declared flags to a command. `heading`: their group in its help. */
@@ -47,13 +43,9 @@ export class OtherSpelling extends Option {
   }
 }
 
-/** Adds the other spellings of a command's flags, except those that mean something else there. */
-export function acceptOtherSpellings(command: Command, except: readonly string[] = []): void {
+/** Adds the other spellings of a command's flags. */
+export function acceptOtherSpellings(command: Command): void {
   for (const option of [...command.options]) {
-    const { otherNames = [], releasedName } = declarations.get(option) ?? {};
-    for (const name of releasedName ? [...otherNames, releasedName] : otherNames) {
-      if (!except.includes(name) && !command.options.some(({ long }) => long === name))
-        command.addOption(new OtherSpelling(name, option));
-    }
+    for (const name of declarations.get(option)?.otherNames ?? []) command.addOption(new OtherSpelling(name, option));
   }
 }

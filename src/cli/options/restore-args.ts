@@ -13,7 +13,7 @@ import { type TypedOption, typedOptions } from "./typed-options.ts";
 // Records and the plans of shards are found by these words, so their form never changes.
 
 const momentOptions = (): readonly TypedOption[] =>
-  typedOptions().filter(({ option }) => [Flag.at, Flag.after, Flag.before, Flag.untilTime].includes(option.long ?? ""));
+  typedOptions().filter(({ option }) => [Flag.at, Flag.after, Flag.before].includes(option.long ?? ""));
 
 /** The words of the command line that may be times, by the names of these times. `snapshot`: as it was typed. */
 const typedTimes = (snapshot?: string): Times => ({

@@ -155,7 +155,7 @@ function wordsOf(
   const long = option.long ?? `${option.short}`;
   if (value === undefined) return [long];
   if (hidden.has(name)) return [long, "..."];
-  if (["at", "after", "before", "untilTime", "asOf"].includes(name)) return [long, fixedTime(value)];
+  if (["at", "after", "before", "asOf"].includes(name)) return [long, fixedTime(value)];
   if (name === "server") return [long, value.replace(/(^|,)([a-z][\w+.-]*:\/\/)?[^,]*@/gi, "$1$2...@")];
   const isFile = files.has(name) || (name === "context" && value.endsWith(".json"));
   return [long, isFile && !/^[a-z][a-z0-9+.-]+:/i.test(value) ? resolve(expandPath(value, environment)) : value];

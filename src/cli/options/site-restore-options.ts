@@ -24,7 +24,6 @@ const forOneAccount = [
   Flag.subject,
   Flag.lastSeq,
   Flag.before,
-  Flag.untilTime,
   Flag.safetyDir,
   Flag.safetySnapshot,
 ];

@@ -6,6 +6,7 @@ import { soleConnectionWords } from "../../agent/agent-hint-args.ts";
 import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
 import {
+  checkKeyNames,
   readBackupParallel,
   readChoice,
   readConnections,
@@ -72,10 +73,16 @@ export async function takeFromConfiguration(
   const named = namedLocation(command);
   const takesRepository = named !== undefined || (opens && !isForCluster);
   const source = copy ?? (takesRepository ? await takeRepository(command, file, named) : undefined);
+  if (source) checkKeyNames(await file());
   const isOwnRepository = opens && source?.isOwn === true;
-  if (namedDestination(command)) takeDestination(command, await readLocations(file), source);
-  else if (name === "copy" && command.getOptionValue("to") === undefined)
+  const destination = namedDestination(command);
+  if (destination) {
+    const locations = await readLocations(file);
+    if (findConfigured(locations, destination)) checkKeyNames(await file());
+    takeDestination(command, locations, source);
+  } else if (name === "copy" && command.getOptionValue("to") === undefined) {
     takeNamedDestinations(command, await file(), source);
+  }
   if (source && hasOption(command, "thisRepositoryOnly")) await takeKeyLocations(command, file, source);
   if (name === "release" && isOwnRepository) setConfigured(command, { copyNames: readCopyNames(await file()) });
   const connects = hasOption(command, "server") && (name !== "verify" || flags.againstLive === true);

@@ -19,7 +19,6 @@ const render = (streams: readonly StreamSummary[], goneStreams?: ReadonlySet<str
       snapshots: [],
       streams,
       goneStreams,
-      changesFormat: false,
       protectedRules: [],
       overriddenRules: [],
     },

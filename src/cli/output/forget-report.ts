@@ -23,7 +23,6 @@ export interface ForgetReport {
   readonly goneStreams?: ReadonlySet<string> | undefined;
   /** After a preview of the configured policy: how to apply it. */
   readonly applyHint?: string | undefined;
-  readonly changesFormat: boolean;
   readonly policy?: ForgetJson["policy"];
   readonly hasConflict?: boolean;
   /** Configured rules that keep more than the flags, and still apply. */
@@ -138,8 +137,8 @@ function explainExtraBackups(
 
 /** Writes to stderr, so that JSON output has them too. `overrideCommand` applies the typed flags to one stream. */
 export function printForgetNotices(
-  { protectedRules, overriddenRules, changesFormat }: ForgetReport,
-  { dryRun, overrideCommand }: { dryRun: boolean; overrideCommand: (stream: string) => SuggestedCommand },
+  { protectedRules, overriddenRules }: ForgetReport,
+  overrideCommand: (stream: string) => SuggestedCommand,
 ): void {
   const describe = (longerRules: readonly LongerRules[]): string => {
     const lines = longerRules
@@ -157,9 +156,4 @@ export function printForgetNotices(
   }
   if (overriddenRules.length > 0)
     printWarning(`${Flag.stream} overrides these longer retention rules:${describe(overriddenRules)}\n`);
-  if (changesFormat) {
-    printWarning(
-      `per-stream retention ${dryRun ? "would upgrade" : "upgraded"} the repository to a format that Relight 1.2.0 and earlier cannot open. Upgrade Relight on every host that uses the repository.\n`,
-    );
-  }
 }

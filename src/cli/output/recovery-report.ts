@@ -2,7 +2,7 @@ import { type RecoveryOutcome, type StepRecord, warningMark } from "../../cluste
 import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { stepLabel } from "../../cluster/plan/step-label.ts";
-import { Flag, flagDeclarations } from "../../hints/flag.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { isAddressLine } from "../../restore/plan/stream-address.ts";
 import { countText, readableTimes, timeText } from "../../text/text.ts";
@@ -102,8 +102,6 @@ function blockerCodes({ left, plan }: RecoveryOutcome): ReadonlySet<string> {
   );
 }
 
-const lossFlags: readonly string[] = [Flag.allowLoss, ...(flagDeclarations.allowLoss.otherNames ?? [])];
-
 /**
  * The command that was typed (`words`, without "relight") with credentials of further accounts added. A `--allow-loss
  * ACCOUNT/*` of those accounts is removed, as their streams can be seen now.
@@ -113,7 +111,7 @@ export function withAccounts(words: readonly string[], accounts: readonly string
   const kept = words.filter((word, index) => {
     if (released.has(word)) return false;
     const next = words.slice(index + 1).find((one) => !released.has(one));
-    return !lossFlags.includes(word) || (next !== undefined && !next.startsWith("-"));
+    return word !== Flag.allowLoss || (next !== undefined && !next.startsWith("-"));
   });
   const added = accounts.map((account) => `${Flag.accountContext} <context of account ${account}>`);
   return [shellCommand`relight ${{ typed: kept }}`, ...added].join(" ");

@@ -191,7 +191,7 @@ function chooseAccounts(interview: Interview, server: Keys, earlierWishes: Wishe
 function chooseRepository(interview: Interview, server: Keys, more: Keys) {
   const { request, questions } = interview;
   const { repository: flags, file, passwordFile, dryRun } = request;
-  return untilValid(interview, "place", async (failure) => {
+  return untilValid(interview, "repository", async (failure) => {
     const shouldAsk = questions && (failure || !flags.repository);
     const place = placeKeys(shouldAsk ? await questions.place() : repositoryAddress(flags), flags);
     const ask = questions && (() => questions.repositoryPassword());

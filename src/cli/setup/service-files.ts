@@ -147,11 +147,11 @@ export function pathsText(places: readonly string[]): string | undefined {
   return outside.length > 0 ? `[Service]\n${lines.join("")}` : undefined;
 }
 
-/** Keys whose values are files. The last three are former names, which a file from an earlier release may use. */
+/** Keys whose values are files. */
 const fileKeys = new Set(
   [
     ...["context", "creds", "nkey", "tls_ca", "tls_cert", "tls_key", "password_file", "identity"],
-    ...["system_context", "system_creds", "users_file", "sign in", "certificate", "certificate key"],
+    ...["system_context", "system_creds", "users_file"],
   ].map(plainly),
 );
 
@@ -169,7 +169,7 @@ export function valuesText(configuration: string, directory = "."): string {
     return count === 1 ? name : `${name}-${count}`;
   };
   const inPod = (key: unknown, value: unknown): unknown => {
-    const name = String(key).replace(/[ _]/g, "-");
+    const name = String(key).replaceAll("_", "-");
     if (secrets.has(plainly(String(key))) || (name === "server" && String(value).includes("@"))) {
       variables.push(`SECRET_${unusedName(name).toUpperCase().replace(/\W/g, "_")}`);
       return `$${variables.at(-1)}`;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, it, mock } from "node:test";
 import { archiveFixture } from "../../../test/support/fixtures.ts";
@@ -219,21 +219,6 @@ describe("the end of a recovery", () => {
     cluster.abort.abort();
     assert.equal((await recover(cluster)).status, "cancelled");
     assert.deepEqual([cluster.probes, cluster.ledger.checks, cluster.ledger.unreported], [0, checks, unreported]);
-  });
-
-  it("deletes fetched backups unless a pending restore needs them, and never the safety backups", async () => {
-    for (const isNeeded of [true, false]) {
-      using cluster = new ScriptedCluster(healed);
-      const { fetched, newBackups } = recoveryPlaces(cluster.request.ledger);
-      for (const directory of [fetched, newBackups]) mkdirSync(directory);
-      const owed = { ...pendingOne, backup: join(isNeeded ? fetched : newBackups, "ONE") };
-      writeFileSync(
-        cluster.request.ledger,
-        JSON.stringify({ ...emptyLedger, streams: [remembered("ONE", ["n3"], { owed })] }),
-      );
-      await recover(cluster);
-      assert.deepEqual([existsSync(fetched), existsSync(newBackups)], [isNeeded, true]);
-    }
   });
 });
 

@@ -1,12 +1,9 @@
 import { randomUUID } from "node:crypto";
-import { rm } from "node:fs/promises";
-import { resolve } from "node:path";
 import { recordOperation } from "../../repository/history/operation.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
 import { shortNameList } from "../../text/text.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { readLedgerFile } from "../ledger/ledger-file.ts";
-import type { Ledger } from "../state/ledger.ts";
 import { unsettledStreams } from "../state/pending-restores.ts";
 import { AuditLog } from "./audit-log.ts";
 import { findBackups, withEarlierBackups } from "./find-backups.ts";
@@ -54,13 +51,5 @@ async function recover(request: RecoveryRequest, options: RecoveryOptions): Prom
   const requestedBackups = await findBackups(request.backups ?? [], request.repository);
   const allBackups = await withEarlierBackups(requestedBackups, ledger, newBackups);
   const backups = new RecoveryBackups(allBackups, unsettledStreams(ledger, request.words.restore));
-  const outcome = await new Recovery(request, options, { places, log, backups, shared }).run();
-  await deleteFetchedBackups(defaultPaths.fetched, await readLedgerFile(request.ledger));
-  return outcome;
-}
-
-/** Earlier releases downloaded backups into `directory`. Deletes it once no pending restore needs it. Never throws. */
-async function deleteFetchedBackups(directory: string, ledger: Ledger | undefined): Promise<void> {
-  if (ledger?.streams.some(({ owed }) => owed?.backup.startsWith(resolve(directory)))) return;
-  await rm(directory, { recursive: true, force: true }).catch(() => {});
+  return await new Recovery(request, options, { places, log, backups, shared }).run();
 }

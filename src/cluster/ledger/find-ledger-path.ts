@@ -44,8 +44,6 @@ function defaultLedgerPath(cluster: string, environment: NodeJS.ProcessEnv = pro
 interface RecoveryPlaces {
   readonly audit: string;
   readonly newBackups: string;
-  /** Copies of backups from a repository, until they are restored. */
-  readonly fetched: string;
   /** Held while a recovery runs. */
   readonly lock: string;
 }
@@ -58,7 +56,6 @@ export function recoveryPlaces(ledger: string): RecoveryPlaces {
   return {
     audit: `${stem}.audit.jsonl`,
     newBackups: `${stem}.backups`,
-    fetched: `${stem}.fetched`,
     lock: `${stem}.apply.lock`,
   };
 }

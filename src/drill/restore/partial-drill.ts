@@ -8,7 +8,7 @@ export function partialDrill(restored: DrilledMessages, read: DrilledMessages, r
   return { restored, read, estimatedSeconds: restoreSeconds * Math.max(ratio("bytes"), ratio("messages")) };
 }
 
-/** The same as notes, which earlier releases show too. Pure. */
+/** The same as notes. Pure. */
 export const partialNotes = ({ restored, read, estimatedSeconds }: DrilledPart): readonly string[] => [
   `restored only the newest messages due to limited space: ${messagesText(restored)}`,
   `verified the older messages without restoring them: ${messagesText(read)}`,

@@ -16,6 +16,7 @@ export const agentFlags = {
   copyTo: { name: "--copy-to", value: "<location>", help: "keep an off-site copy in this repository" },
   webUser: { name: "--web-user", value: "<name>", help: "create a web UI user with permission to undo and restore" },
   testAlarm: { name: "--test-alarm", help: "send the test alarm again" },
+  validate: { name: "--validate", help: "only validate the configuration file, without connecting to anything" },
   listen: { name: "--listen", value: "<address>", default: "127.0.0.1:8421", help: "listen address of the web UI" },
   tokenFile: {
     name: "--token-file",
@@ -24,7 +25,6 @@ export const agentFlags = {
   },
   signIn: {
     name: "--users-file",
-    releasedName: "--sign-in",
     value: "<file>",
     help: "require sign-in as a user from this file (see relight web user)",
   },
@@ -32,7 +32,6 @@ export const agentFlags = {
   certificateKey: { name: "--certificate-key", value: "<file>", help: "TLS private key for the web UI" },
   behindProxy: {
     name: "--public-url",
-    releasedName: "--behind-proxy",
     value: "<url>",
     help: "public URL of the web UI when a reverse proxy terminates TLS",
   },

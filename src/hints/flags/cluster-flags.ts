@@ -57,7 +57,6 @@ export const clusterFlags = {
   gone: { name: "--gone", value: "<server...>", help: "treat these servers as permanently lost (names or peer IDs)" },
   allowLoss: {
     name: "--allow-loss",
-    otherNames: ["--release"],
     value: "<stream...>",
     type: "streams",
     help: "continue even if these streams lose messages that are not backed up (ACCOUNT/STREAM or ACCOUNT/*)",

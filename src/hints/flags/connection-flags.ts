@@ -55,7 +55,6 @@ export const connectionFlags = {
   agentConfig: {
     name: "--agent-config",
     value: "<file>",
-    otherNames: ["--config"],
     help: "Read defaults from this configuration file ($RELIGHT_CONFIG)",
   },
   accountContext: {

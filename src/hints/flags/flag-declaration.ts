@@ -38,12 +38,8 @@ export interface FlagDeclaration {
   readonly default?: string;
   /** The environment variable that stands in for the flag. */
   readonly variable?: string;
-  /** Spellings that work too, on each command that has no other use for them. No help shows them. */
+  /** Spellings that the `nats` CLI or restic accept. No help shows them. */
   readonly otherNames?: readonly `--${string}`[];
-  /** The flag's name in earlier releases. It still works, and names the parsed value in the code. */
-  readonly releasedName?: `--${string}`;
-  /** It only keeps released scripts working. */
-  readonly isHidden?: true;
   /** A command may word it more exactly. */
   readonly help: string;
 }

@@ -8,13 +8,6 @@ export const messageFlags = {
     type: "subjects",
     help: "select messages whose subject matches; may be repeated",
   },
-  untilTime: {
-    name: "--until-time",
-    value: "<time>",
-    type: "messageTime",
-    isHidden: true,
-    help: "select messages stored at or before this time, e.g. 2h or 14:02",
-  },
   messages: { name: "--messages", help: "for a KV bucket, list its messages instead of its keys" },
   excludeSubject: {
     name: "--exclude-subject",
@@ -38,14 +31,12 @@ export const messageFlags = {
     name: "--first-seq",
     value: "<n>",
     type: "count",
-    otherNames: ["--from-seq"],
     help: "first sequence number to include",
   },
   lastSeq: {
     name: "--last-seq",
     value: "<n>",
     type: "count",
-    otherNames: ["--until-seq"],
     help: "last sequence number to include",
   },
   header: {

@@ -75,7 +75,6 @@ export const repositoryFlags = {
   },
   subset: {
     name: "--read-data-subset",
-    releasedName: "--subset",
     value: "<percent|n/t>",
     type: "subset",
     help: "read a data subset, e.g. 5% (random) or 1/5 (first fifth)",
@@ -108,7 +107,6 @@ export const repositoryFlags = {
   },
   keepMoments: {
     name: "--keep-point-in-time",
-    releasedName: "--keep-moments",
     value: "<time>",
     type: "duration",
     help: "how long to keep continuous backup data for point-in-time restores (default: 2d)",

@@ -6,14 +6,12 @@ export const restoreFlags = {
     name: "--at",
     value: "<time>",
     type: "time",
-    otherNames: ["--to"],
     help: "point in time to use instead of the snapshot's time",
   },
   as: {
     name: "--as",
     value: "<name>",
     type: "stream",
-    otherNames: ["--rename", "--name"],
     help: "use this name for the stream; a KV bucket's subjects are renamed too",
   },
   streamConfig: {

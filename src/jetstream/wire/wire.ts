@@ -27,8 +27,6 @@ export interface Wire {
   readonly info?: WireInfo | undefined;
   /** True if a message's data is overwritten after its callback. */
   readonly transient?: boolean;
-  /** @deprecated Ignored: compression follows the throughput of a transfer. */
-  readonly local?: boolean;
   /** True if Node allocates a buffer for each read, as with TLS. */
   readonly encrypted?: boolean;
   isClosed(): boolean;

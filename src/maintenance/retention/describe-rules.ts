@@ -2,12 +2,6 @@ import type { KeepRules } from "../../repository/retention/policy.ts";
 import { countText, nameList } from "../../text/text.ts";
 import { durationWords } from "../../time/duration.ts";
 
-/** For the agent's log and its check, before the marker is written. */
-export const lockOutWarning = {
-  text: "per-stream retention rules will upgrade the repository to a format that Relight 1.2.0 and earlier cannot open",
-  hint: "Upgrade Relight on every host that uses the repository or its copies. Removing the rules later does not revert the format.",
-} as const;
-
 /** "7 days" for 168 hours, "10 years" for 3,650 days. */
 function periodsText(count: number, period: string): string {
   if (period === "hour" && count > 24 && count % 24 === 0) return countText(count / 24, "day");

@@ -6,7 +6,6 @@ import type { Repository } from "../../repository/repository.ts";
 import {
   type ConfiguredPolicy,
   copyRecordedPolicy,
-  locksOutEarlierReleases,
   mayHaveStreamRules,
   readRecordedPolicy,
   recordFileRules,
@@ -39,13 +38,11 @@ describe("the agent's policy", () => {
     assert.equal(await readRecordedPolicy(repository), null);
   });
 
-  it("locks out earlier releases only with its first stream rules", async () => {
+  it("writes the marker only with its first stream rules", async () => {
     const repository = await repositoryWith(policyWith({}));
-    assert.equal(await locksOutEarlierReleases(repository, policyWith({})), false);
-    assert.equal(await locksOutEarlierReleases(repository, policyWith({ A: 2 })), true);
+    assert.equal(await mayHaveStreamRules(repository), false);
     await recordPolicy(repository, policyWith({ A: 2 }));
     assert.equal(await mayHaveStreamRules(repository.through(repository.store)), true);
-    assert.equal(await locksOutEarlierReleases(repository, policyWith({ A: 2 })), false);
   });
 
   it("is not recorded before the marker that makes other hosts read it", async () => {

@@ -34,12 +34,6 @@ export async function mayHaveStreamRules(repository: Repository): Promise<boolea
   return repository.timeline?.expiry.isPerStream === true;
 }
 
-/** Whether recording this policy writes the marker, which locks earlier releases out of the site. */
-export const locksOutEarlierReleases = async (
-  repository: Repository,
-  policy: ConfiguredPolicy | null | undefined,
-): Promise<boolean> => hasStreamRules(policy) && !(await mayHaveStreamRules(repository));
-
 /** In another policy, the rules must not inherit that policy's `momentsMs`. Pure. */
 export function standaloneStreamRules(policy: ConfiguredPolicy): readonly StreamRules[] {
   const policies = new StreamPolicies(policy);

@@ -178,10 +178,7 @@ export class Lease {
     }
   }
 
-  /**
-   * The first number shuts out agents that know no claims. Only the second one counts, because a late write of the last
-   * holder may still replace the first.
-   */
+  /** Writes two numbers. Only the second one counts, because a late write of the last holder may still replace the first. */
   async #succeed(number: number, began: Moment): Promise<Outcome> {
     for (const next of [number + 1, number + 2]) {
       if (!this.#isReliable(began)) return "late";

@@ -33,8 +33,6 @@ export interface ForgetOptions {
 }
 
 export interface ForgetResult extends RetentionPlan {
-  /** This run writes the per-stream format marker, or would do so. Earlier releases then cannot use the site. */
-  readonly changesFormat: boolean;
   /** What a policy per stream has removed from log objects that other streams still need, and what is left. */
   readonly log: LogTrimResult;
 }
@@ -63,8 +61,7 @@ export async function forgetBackups(
   const requested = await readAndPlan(catalogue, policy);
   const logTrim = await LogTrim.prepare(catalogue, requested.state, { policy, maxRewriteBytes });
   const needsMarker = needsPerStreamFormat(requested.plan, policy) || logTrim.planned.rewritten > 0;
-  const changesFormat = needsMarker && !catalogue.timeline?.expiry.isPerStream;
-  if (dryRun) return { ...requested.plan, changesFormat, log: logTrim.planned };
+  if (dryRun) return { ...requested.plan, log: logTrim.planned };
   return await recordOperation({ repository: catalogue, kind: "forget" }, async (operation) => {
     const { snapshots } = requested.state;
     const affected = affectedSnapshots(requested.plan, policy);
@@ -72,7 +69,7 @@ export async function forgetBackups(
     await recordBeforeRemoval(catalogue, snapshots, affected);
     const result = await applyPlan(catalogue, policy, { requested, logTrim, needsMarker, writes });
     if (affected.length > 0) operation.replace(describeForget(result, policy));
-    return { ...result, changesFormat };
+    return result;
   });
 }
 
@@ -87,7 +84,7 @@ async function applyPlan(
   catalogue: Catalogue | Repository,
   policy: ForgetPolicy,
   { requested, logTrim, needsMarker, writes }: PlannedForget,
-): Promise<Omit<ForgetResult, "changesFormat">> {
+): Promise<ForgetResult> {
   // Whole snapshots and log objects can be deleted without the marker. Expiry notes and rewrites must wait for it.
   const isFormatReady = !needsMarker || (await writes.attempt(() => catalogue.enablePerStreamRetention()));
 

@@ -31,7 +31,7 @@ it("a deletion that fails counts as neither done nor refused", async () => {
   await assert.rejects(tryDelete(catalogue.store, "a"), { code: "STORE_FAILED" });
 });
 
-it("the format marker is replaced only if it is damaged", async (context) => {
+it("RT-19: the format marker stops releases up to 1.2.0, and is replaced only if it is damaged", async (context) => {
   const scene = await RepositoryScene.start(context);
   for (let call = 0; call < 2; call++) await scene.repository.enablePerStreamRetention();
   scene.fail("get", perStreamMarker, "STORE_FAILED");
@@ -40,7 +40,8 @@ it("the format marker is replaced only if it is damaged", async (context) => {
   scene.heal();
   await scene.damage(perStreamMarker);
   await scene.repository.enablePerStreamRetention();
-  await assert.rejects(scene.repository.readNote(perStreamMarker), /Upgrade Relight/);
+  // Those releases parse the newest snapshot first, so neither the name nor the text may change.
+  await assert.rejects(scene.repository.readNote("snapshots/99991231T235959.999Z-00000000"), /Upgrade Relight/);
 });
 
 it("a follower deletes its own confirmations after 25 s, and those of others after an hour", async (context) => {

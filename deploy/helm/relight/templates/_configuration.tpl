@@ -13,23 +13,19 @@
 {{- "server: nats://nats:4222\nrepository: /backups/nats\n" -}}
 {{- end }}
 
-{{- /* The configuration's top-level keys and those of `web`, in lower case, without separators, and with aliases resolved. */}}
+{{- /* The configuration's top-level keys and those of `web`, in lower case and without separators. */}}
 {{- define "relight.settings" -}}
 {{- /* The agent accepts ${VARIABLE} in places where it is not valid YAML. */ -}}
 {{- $parsed := regexReplaceAll "\\$\\{[^{}]*\\}" (include "relight.configurationText" .) "$$" | fromYaml -}}
 {{- with $parsed.Error }}{{ fail (printf "\n\n`configuration` is not valid YAML: %s" .) }}{{ end -}}
 {{- $settings := include "relight.plainKeys" $parsed | fromYaml -}}
-{{- $section := $settings.web | default $settings.page -}}
-{{- $web := include "relight.plainKeys" (ternary $section dict (kindIs "map" $section)) | fromYaml -}}
-{{- range $alias, $key := dict "signin" "usersfile" "certificate" "tlscert" "behindproxy" "publicurl" -}}
-  {{- if hasKey $web $alias }}{{ $_ := set $web $key (get $web $alias) }}{{ end -}}
-{{- end -}}
+{{- $web := include "relight.plainKeys" (ternary $settings.web dict (kindIs "map" $settings.web)) | fromYaml -}}
 {{- set $settings "web" $web | toYaml -}}
 {{- end }}
 
 {{- define "relight.plainKeys" -}}
 {{- $plain := dict -}}
-{{- range $key, $value := . }}{{ $_ := set $plain (regexReplaceAll "[ _-]" (lower $key) "") $value }}{{ end -}}
+{{- range $key, $value := . }}{{ $_ := set $plain (regexReplaceAll "[_-]" (lower $key) "") $value }}{{ end -}}
 {{- toYaml $plain -}}
 {{- end }}
 
@@ -43,7 +39,7 @@
 {{- /* The repository set in the CronJob's arguments or environment. */}}
 {{- define "relight.jobRepository" -}}
 {{- $flag := regexFind " (-r|--repository)[ =][^ ]+" (join " " .Values.job.arguments) -}}
-{{- regexReplaceAll "^ [^ =]+[ =]" $flag "" | default (.Values.environment).RELIGHT_REPOSITORY | default "" -}}
+{{- regexReplaceAll "^ [^ =]+[ =]" $flag "" | default .Values.environment.RELIGHT_REPOSITORY | default "" -}}
 {{- end }}
 
 {{- define "relight.isWholeSite" -}}

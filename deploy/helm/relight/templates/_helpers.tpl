@@ -1,8 +1,3 @@
-{{- /*
-`helm upgrade --reuse-values` passes the previous chart's values instead of the defaults in values.yaml, so any value
-added after chart 0.1.0 may be missing.
-*/}}
-
 {{- define "relight.shortName" -}}
 {{- .Values.nameOverride | default .Chart.Name | trunc 63 | trimSuffix "-" -}}
 {{- end }}
@@ -60,24 +55,24 @@ annotations: {{- include "relight.strings" (list .root.Values.commonAnnotations 
 {{- /* The name of the pods' service account. Empty for the namespace's default. */}}
 {{- define "relight.serviceAccount" -}}
 {{- $generated := ternary "" (include "relight.name" .) (empty (include "relight.wantsServiceAccount" .)) -}}
-{{- (.Values.serviceAccount).name | default .Values.serviceAccountName | default $generated -}}
+{{- .Values.serviceAccount.name | default $generated -}}
 {{- end }}
 
 {{- /* Non-empty if serviceAccount.create is true, or is unset while the account has annotations. */}}
 {{- define "relight.wantsServiceAccount" -}}
-{{- $account := .Values.serviceAccount | default dict -}}
-{{- if ternary $account.create (or $account.annotations .Values.serviceAccountAnnotations) (kindIs "bool" $account.create) }}true{{ end -}}
+{{- $account := .Values.serviceAccount -}}
+{{- if ternary $account.create $account.annotations (kindIs "bool" $account.create) }}true{{ end -}}
 {{- end }}
 
 {{- /* Number of shards. Always 1 for a command without --shard, such as `prune`. */}}
 {{- define "relight.shards" -}}
 {{- $isShared := or (ne .Values.mode "job") (regexMatch "^(backup|restore|verify|drill restore)( |$)" (join " " .Values.job.arguments)) -}}
-{{- ternary (.Values.shards | default 1 | int) 1 $isShared -}}
+{{- ternary (int .Values.shards) 1 $isShared -}}
 {{- end }}
 
 {{- /* Non-empty if the command gets --shard. A restore that does not merge needs the flag to resume in a new pod. */}}
 {{- define "relight.isSharded" -}}
-{{- $isPlainRestore := and (eq .Values.mode "restore") (ne ((.Values.restore).ifExists | default "merge") "merge") -}}
+{{- $isPlainRestore := and (eq .Values.mode "restore") (ne .Values.restore.ifExists "merge") -}}
 {{- if or $isPlainRestore (ne (include "relight.shards" .) "1") }}true{{ end -}}
 {{- end }}
 
@@ -89,17 +84,17 @@ annotations: {{- include "relight.strings" (list .root.Values.commonAnnotations 
   {{- $length := ternary 2 1 (hasPrefix "drill restore" (join " " .Values.job.arguments)) -}}
   {{- $command = slice .Values.job.arguments 0 $length -}}
   {{- $rest = slice .Values.job.arguments $length -}}
-  {{- if and (ne (toString .Values.job.failUntilReleased) "false") (eq (first $command) "backup") -}}
+  {{- if and .Values.job.failUntilReleased (eq (first $command) "backup") -}}
     {{- $command = append $command "--fail-until-released" -}}
   {{- end -}}
 {{- else if eq .Values.mode "restore" -}}
-  {{- $given := .Values.restore | default dict -}}
-  {{- $command = list "restore" ($given.snapshot | default "latest") "--if-exists" ($given.ifExists | default "merge") -}}
+  {{- $given := .Values.restore -}}
+  {{- $command = list "restore" $given.snapshot "--if-exists" $given.ifExists -}}
   {{- if or (eq (last $command) "merge") (include "relight.isWholeSite" .) }}{{ $command = append $command "--yes" }}{{ end -}}
   {{- $rest = $given.arguments | default list -}}
 {{- else if eq .Values.mode "drill" -}}
-  {{- $command = list "drill" "restore" ((.Values.drill).snapshot | default "latest") -}}
-  {{- $rest = (.Values.drill).arguments | default list -}}
+  {{- $command = list "drill" "restore" .Values.drill.snapshot -}}
+  {{- $rest = .Values.drill.arguments | default list -}}
 {{- end -}}
 {{- if and (has .Values.mode (list "restore" "drill")) (include "relight.isWholeSite" .) -}}
   {{- $command = append $command "--all-accounts" -}}

@@ -15,7 +15,7 @@ The template of all pods. Takes `root` and `component`, and for the pods of hook
 {{- end -}}
 metadata: {{- include "relight.metadata" (dict "root" .root "labels" $labels "annotations" $annotations) | trim | nindent 2 }}
 spec:
-  automountServiceAccountToken: {{ ($values.serviceAccount).automount | default false }}
+  automountServiceAccountToken: {{ $values.serviceAccount.automount | default false }}
   enableServiceLinks: false
   {{- with include "relight.serviceAccount" .root }}
   serviceAccountName: {{ . }}
@@ -34,17 +34,7 @@ spec:
   {{- if not $isAgent }}
   restartPolicy: Never
   {{- end }}
-  securityContext:
-    {{- if $values.podSecurityContext }}
-    {{- toYaml $values.podSecurityContext | nindent 4 }}
-    {{- else }}
-    runAsNonRoot: true
-    runAsUser: 1000
-    runAsGroup: 1000
-    fsGroup: 1000
-    fsGroupChangePolicy: OnRootMismatch
-    seccompProfile: { type: RuntimeDefault }
-    {{- end }}
+  securityContext: {{- toYaml $values.podSecurityContext | nindent 4 }}
   {{- $initContainers := $values.initContainers | default list }}
   {{- if not $isAgent }}
   {{- /* An ordinary container that keeps running would keep the Job from completing. */}}
@@ -114,14 +104,7 @@ spec:
       {{- with $envFrom }}
       envFrom: {{- toYaml . | nindent 8 }}
       {{- end }}
-      securityContext:
-        {{- if $values.securityContext }}
-        {{- toYaml $values.securityContext | nindent 8 }}
-        {{- else }}
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: { drop: [ALL] }
-        {{- end }}
+      securityContext: {{- toYaml $values.securityContext | nindent 8 }}
       {{- $resources := deepCopy ($values.resources | default dict) }}
       {{- if and (eq $values.mode "drill") (not $values.temporaryStorageClass) }}
       {{- /* The request makes the scheduler choose a node with enough disk space. */}}

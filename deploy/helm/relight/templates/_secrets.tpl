@@ -17,7 +17,7 @@
 {{- else if kindIs "slice" $value -}}
   {{- range $value }}{{ include "relight.secretsBelow" (list $path .) }}{{ end -}}
 {{- else if $value -}}
-  {{- $key := regexReplaceAll "[ _-]" (join "." $path | lower) "" -}}
+  {{- $key := regexReplaceAll "[_-]" (join "." $path | lower) "" -}}
   {{- $text := toString $value -}}
   {{- /* The path of an Alertmanager URL is no secret, unlike that of a webhook. */ -}}
   {{- $isSecretKey := regexMatch "(^|\\.)(password|token|(slack|webhook|heartbeat)(\\.url)?|headers\\.[^.]*(auth|key|token|secret)[^.]*)$" $key -}}

@@ -10,8 +10,8 @@ metadata: {{- $metadata }}
 data: {{- dict "relight.yaml" (include "relight.configuration" .root) | toYaml | nindent 2 }}
 {{- end }}
 {{- if include "relight.makesServiceAccount" .root }}
-{{- $account := $values.serviceAccount | default dict }}
-{{- $annotations := merge dict (.annotations | default dict) ($account.annotations | default dict) ($values.serviceAccountAnnotations | default dict) }}
+{{- $account := $values.serviceAccount }}
+{{- $annotations := merge dict (.annotations | default dict) ($account.annotations | default dict) }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -48,7 +48,7 @@ spec:
 {{- /* A restore or drill release reuses the agents' service account, because two releases cannot own the same resource. */}}
 {{- define "relight.makesServiceAccount" -}}
 {{- if include "relight.wantsServiceAccount" . -}}
-  {{- $name := (.Values.serviceAccount).name | default .Values.serviceAccountName -}}
+  {{- $name := .Values.serviceAccount.name -}}
   {{- $found := dict -}}
   {{- if and $name (has .Values.mode (list "restore" "drill")) -}}
     {{- $found = lookup "v1" "ServiceAccount" (include "relight.namespace" .) $name -}}

@@ -22,9 +22,9 @@ spec:
 {{- end }}
 apiVersion: v1
 kind: Service
-metadata: {{- include "relight.metadata" (dict "root" . "name" $name "annotations" (.Values.service).annotations) | trim | nindent 2 }}
+metadata: {{- include "relight.metadata" (dict "root" . "name" $name "annotations" .Values.service.annotations) | trim | nindent 2 }}
 spec:
-  type: {{ (.Values.service).type | default "ClusterIP" }}
+  type: {{ .Values.service.type }}
   selector: {{- include "relight.selector" . | nindent 4 }}
     # Web UI sessions and plans are kept in memory, so route to a single pod. Every pod shows all streams.
     app.kubernetes.io/component: agent
@@ -32,7 +32,7 @@ spec:
     apps.kubernetes.io/pod-index: "0"
     {{- end }}
   ports:
-    - { name: http, port: {{ (.Values.service).port | default $port }}, targetPort: http }
+    - { name: http, port: {{ .Values.service.port | default $port }}, targetPort: http }
 ---
 apiVersion: v1
 kind: Service

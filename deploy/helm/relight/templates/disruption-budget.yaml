@@ -1,10 +1,10 @@
-{{- $budget := .Values.podDisruptionBudget | default dict }}
-{{- if and (dig "enabled" true $budget) (eq .Values.mode "agent") }}
+{{- $budget := .Values.podDisruptionBudget }}
+{{- if and $budget.enabled (eq .Values.mode "agent") }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {{- include "relight.metadata" (dict "root" . "name" (include "relight.name" .)) | trim | nindent 2 }}
 spec:
-  maxUnavailable: {{ dig "maxUnavailable" 1 $budget }}
+  maxUnavailable: {{ $budget.maxUnavailable }}
   # An agent that fails to start must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:

@@ -1,4 +1,4 @@
-{{- if and (.Values.ingress).enabled (eq .Values.mode "agent") }}
+{{- if and .Values.ingress.enabled (eq .Values.mode "agent") }}
 {{- $ingress := .Values.ingress }}
 {{- $web := (include "relight.settings" . | fromYaml).web }}
 {{- if not $ingress.host }}{{ fail "\n\n`ingress.host` is required, for example relight.example.com." }}{{ end }}

@@ -1,11 +1,11 @@
 {{- define "relight.job" -}}
-{{- $given := index .Values .Values.mode | default dict -}}
+{{- $given := index .Values .Values.mode -}}
 {{- $shards := include "relight.shards" . -}}
 completionMode: Indexed
 completions: {{ $shards }}
 parallelism: {{ $shards }}
-activeDeadlineSeconds: {{ $given.deadlineSeconds | default 86400 | int }}
-backoffLimitPerIndex: {{ dig "retries" (get (dict "job" 1 "restore" 6 "drill" 2) .Values.mode) $given | int }}
+activeDeadlineSeconds: {{ $given.deadlineSeconds | int }}
+backoffLimitPerIndex: {{ $given.retries | int }}
 podFailurePolicy:
   rules:
     # Evicted or interrupted pods do not count as retries.
@@ -14,7 +14,7 @@ podFailurePolicy:
     # Invalid arguments, missing repository or wrong key: no shard can succeed.
     - { action: FailJob, onExitCodes: { containerName: relight, operator: In, values: [2, 10, 12] } }
     # Damaged backup, failed drill or data loss: a retry would not help. Other shards continue.
-    {{- $retriesLoss := eq (toString $given.failUntilReleased) "false" }}
+    {{- $retriesLoss := and (eq .Values.mode "job") (not $given.failUntilReleased) }}
     - { action: FailIndex, onExitCodes: { containerName: relight, operator: In, values: {{ ternary "[13, 15]" "[13, 15, 16]" $retriesLoss }} } }
     {{- if and (eq .Values.mode "restore") (has "--salvage" ($given.arguments | default list)) }}
     # A retry would skip the salvaged streams and succeed, which would hide the lost messages.

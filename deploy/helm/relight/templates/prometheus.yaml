@@ -24,13 +24,13 @@ spec:
       tlsConfig: { insecureSkipVerify: true }
       {{- end }}
 {{- end }}
-{{- if (.Values.prometheusRule).enabled }}
+{{- if .Values.prometheusRule.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata: {{- include "relight.metadata" (dict "root" . "name" $name "labels" .Values.prometheusRule.labels) | trim | nindent 2 }}
 {{- $omittedByMode := dict "named" list "generic" (list "relight-named-alarms") "none" (list "relight-named-alarms" "relight-alarms") }}
-{{- $omitted := get $omittedByMode (.Values.prometheusRule.alarms | default "generic") }}
+{{- $omitted := get $omittedByMode .Values.prometheusRule.alarms }}
 {{- $groups := list }}
 {{- range $group := (.Files.Get "relight.rules.yaml" | fromYaml).groups }}
   {{- range $rule := ternary list $group.rules (empty $.Values.prometheusRule.runbookUrl) }}

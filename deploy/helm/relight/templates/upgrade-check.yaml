@@ -1,5 +1,5 @@
 {{- /* An upgrade replaces all agents at once, so an invalid configuration would stop all backups and alarms. */}}
-{{- $isWanted := and (eq .Values.mode "agent") (gt (int .Values.replicas) 0) (ne (toString .Values.checkBeforeUpgrade) "false") }}
+{{- $isWanted := and (eq .Values.mode "agent") (gt (int .Values.replicas) 0) .Values.checkBeforeUpgrade }}
 {{- /* The hook's pod cannot use a service account that this upgrade has yet to create. */}}
 {{- $lacksAccount := and (include "relight.makesServiceAccount" .) (not (lookup "v1" "ServiceAccount" (include "relight.namespace" .) (include "relight.serviceAccount" .))) }}
 {{- if and $isWanted (not $lacksAccount) }}
