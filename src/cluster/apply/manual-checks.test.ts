@@ -36,6 +36,19 @@ describe("what a person has to check after a step", () => {
     assert.match(asked[0]?.hint ?? "", /opt_start_seq 6/);
   });
 
+  it("the messages that an origin has removed while its mirror was down", () => {
+    const checks = (firstSeq: number, leader: string | null): readonly string[] => {
+      const state = { messages: 100, bytes: 100, firstSeq, lastSeq: firstSeq + 99, deleted: 0 };
+      const copy = replicated("COPY", ["+n1", "-n2", "-n3"], leader, { lastSeq: 500 });
+      const config = { ...copy.config, mirror: { name: "ORIGIN", external: null } } as typeof copy.config;
+      const streams = [replicated("ORIGIN", ["+n1"], "n1", { state }), { ...copy, config }];
+      const view = viewOf(sketchRequest({ servers: three, streams }));
+      return manualChecks(stepOf(situation, "delete-stub:APP/ONE"), planOf(situation), view).map(({ text }) => text);
+    };
+    assert.match(checks(601, null).join(), /APP\/COPY .* sequences 501 to 600/);
+    assert.deepEqual([checks(501, null), checks(601, "n1")], [[], []]);
+  });
+
   it("nothing after other steps", () => {
     assert.deepEqual(
       manualChecks(stepOf(situation, "delete-stub:APP/ONE"), planOf(situation), viewOf(sketchRequest(situation))),

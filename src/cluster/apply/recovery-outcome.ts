@@ -1,7 +1,7 @@
 import { isWhole, type LossReport } from "../../restore/plan/loss-report.ts";
 import { capitalized, shortNameList } from "../../text/text.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
-import { copiesAmong, lostCopy } from "../plan/lost-copies.ts";
+import { copiesAmong, lostCopy, mirrorGaps } from "../plan/lost-copies.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
 import { stepLabel } from "../plan/step-label.ts";
 import type { View } from "../plan/view.ts";
@@ -149,9 +149,15 @@ function describeFailures(steps: readonly StepRecord[], failed: readonly string[
 
 /**
  * What the operator has to check after a step, and later plans cannot see. After a removal: the copies that it loses. After
- * a restore: streams that copy from that stream, and consumers that were left to the operator. Pure.
+ * a restore: streams that copy from that stream, and consumers that were left to the operator. After any step: the
+ * mirrors that have missed messages while they were down. Pure.
  */
-export function manualChecks(step: PlanStep, { steps }: ClusterPlan, view: View): readonly ManualCheck[] {
+export const manualChecks = (step: PlanStep, plan: ClusterPlan, view: View): readonly ManualCheck[] => [
+  ...checksOfStep(step, plan, view),
+  ...mirrorGaps(view),
+];
+
+function checksOfStep(step: PlanStep, { steps }: ClusterPlan, view: View): readonly ManualCheck[] {
   if (step.kind === "peer-remove")
     return copiesAmong(step.givesUp, view).map((copy) => lostCopy(copy.account, copy.stream));
   if (step.kind !== "restore" && step.kind !== "restore-consumers") return [];

@@ -6,11 +6,13 @@ import {
   sketchProbe,
   sketchStream,
 } from "../../../test/support/sketch-cluster.ts";
+import { consumer } from "../../../test/support/sketch-health.ts";
 import { remembered } from "../../../test/support/sketch-situation.ts";
 import { isRelightError } from "../../errors.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
 import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
+import type { ObservedConsumer } from "../state/observed-stream.ts";
 import { selectStreamsToVerify } from "../verify/verify-cluster.ts";
 import type { ChangePlan, StreamChange } from "./group-facts.ts";
 import { planChange } from "./plan-change.ts";
@@ -72,6 +74,15 @@ describe("planChange: peer-remove", () => {
       "n3",
       "by its peer id too",
     );
+  });
+
+  it("refuses if a durable consumer could lose its position", () => {
+    const refusals = (version: string, changes: Partial<ObservedConsumer>) =>
+      codes(plan(remove, { version, stream: { consumers: [{ ...consumer, ...changes }] } }));
+    assert.deepEqual(refusals("2.15.1", { leader: "n3" }), ["consumer-position"]);
+    assert.deepEqual(refusals("2.15.1", { leader: "n3", durable: false }), []);
+    assert.deepEqual(refusals("2.15.1", { leader: "n1" }), []);
+    assert.deepEqual(refusals("2.14.6", { leader: "n1" }), ["consumer-position"]);
   });
 
   it("refuses to remove the only replica of a stream, and says how to move it", () => {

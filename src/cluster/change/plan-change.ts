@@ -7,11 +7,11 @@ import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications } from "../plan/make-step.ts";
-import { consumersOn } from "../plan/plan-consumers.ts";
+import { consumersAtRisk, consumersOn } from "../plan/plan-consumers.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { consumerRisk, replicaRisk } from "../plan/simple-steps.ts";
 import { serversOfKind, type View, viewOf } from "../plan/view.ts";
-import { isKnown } from "../state/known.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import {
@@ -97,7 +97,10 @@ const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, block) =>
       "Recover the other replicas first. Otherwise, the new replicas could elect a leader that has no data.",
     );
   }
-  if (size > 1) requireCandidate(view, stream, block, describeRemovalHazard(view, stream));
+  if (size > 1) {
+    requireCandidate(view, stream, block, describeRemovalHazard(view, stream));
+    checkConsumerPositions(view, stream, server, block);
+  }
   return makeStep({
     kind: "peer-remove",
     id: `${key} ${server}`,
@@ -200,6 +203,24 @@ function findStream(view: View, typed: string): StreamHealth {
   if (found) return found;
   const meant = didYouMean(name, known);
   throw new RelightError("STREAM_NOT_FOUND", `stream "${name}" not found in this account${meant}`);
+}
+
+/** A consumer that loses its position restarts by its deliver policy, and this command restores none. */
+function checkConsumerPositions(view: View, stream: StreamHealth, server: string, block: Block): void {
+  const observed = stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
+  const isEphemeral = (consumer: string): boolean =>
+    observed.some(({ name, durable }) => name === consumer && durable === false);
+  const names = consumersAtRisk(view, stream, server).filter((name) => !isEphemeral(name));
+  const [first] = names;
+  if (first === undefined) return;
+  const scaleUp = shellCommand`nats consumer edit ${stream.name} ${first} --replicas ${stream.wanted ?? 1}`;
+  block(
+    "consumer-position",
+    `these consumers have fewer replicas than the stream, and could lose their positions: ${nameList(names)}`,
+    stream.alive.includes(server)
+      ? `Give each of them the stream's replicas first: ${scaleUp}`
+      : "To replace the server and restore the positions from a backup, run: relight cluster plan",
+  );
 }
 
 /** Reasons against any change of this group. */

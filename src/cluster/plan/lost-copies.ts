@@ -38,3 +38,25 @@ export const lostCopy = (account: string, stream: string): ManualCheck => ({
     "Compare the stream with its source streams, and check the consumer positions: " +
     `${shellCommand`nats consumer report ${stream}`}`,
 });
+
+/**
+ * The manual checks for mirrors without a leader whose origins have removed messages that no replica has copied. Once a
+ * mirror runs again, it continues after that gap, and no counter shows the cause. Pure.
+ */
+export function mirrorGaps({ streams, streamsByKey }: View): readonly ManualCheck[] {
+  return streams.flatMap(({ key, account, name, leader, replicas, remembered, settings }) => {
+    const mirror = settings?.mirror;
+    const isLocal = mirror?.external === null;
+    const origin = isLocal ? streamsByKey.get(streamKey(account, mirror.name)) : undefined;
+    const [furthest] = replicas;
+    if (leader !== null || !furthest || !origin?.state) return [];
+    const first = Math.max(furthest.state.lastSeq, remembered?.counters?.lastSeq ?? 0) + 1;
+    const last = origin.state.firstSeq - 1;
+    if (first > last) return [];
+    return {
+      step: `ask:gap:${key}`,
+      text: `mirror ${key} was down while ${origin.key} removed sequences ${first} to ${last}, and has not copied those messages`,
+      hint: `If the applications of ${name} need them, check the origin's backups: ${shellCommand`relight snapshots ${origin.key}`}`,
+    };
+  });
+}

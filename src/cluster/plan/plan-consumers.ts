@@ -34,6 +34,20 @@ export function consumersOn(view: View, stream: StreamHealth, server: string): r
   return [...consumersByName.values()].filter(({ servers }) => servers.length === 1 && servers[0] === server);
 }
 
+/**
+ * Consumers that only this server has. Up to 2.14 also those with fewer replicas than their stream: any removal may
+ * reset them.
+ */
+export function consumersAtRisk(view: View, stream: StreamHealth, server: string): readonly string[] {
+  const names = new Set(consumersOn(view, stream, server).map(({ name }) => name));
+  if (view.rules.resetsSmallerConsumers && stream.seen !== null) {
+    for (const { name, replicas } of knownOr(stream.seen.consumers, [])) {
+      if (knownOr(replicas, 0) < (stream.wanted ?? 1)) names.add(name);
+    }
+  }
+  return [...names];
+}
+
 /** Plans for consumers without a leader, or whose position went back, if their stream has a leader. */
 export function planConsumerSteps(view: View): readonly PlanStep[] {
   const stableStreams = view.streams.filter(({ leader, moving }) => leader !== null && !moving);

@@ -1,10 +1,10 @@
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
-import { consumersOn } from "../plan/plan-consumers.ts";
+import { consumersAtRisk } from "../plan/plan-consumers.ts";
 import { stepLabel } from "../plan/step-label.ts";
 import type { View } from "../plan/view.ts";
-import { isKnown, knownOr } from "../state/known.ts";
+import { isKnown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import { isBehind } from "../state/observed-stream.ts";
 import type { Contacts } from "./server-contacts.ts";
@@ -209,20 +209,6 @@ const healthLabels: Readonly<Record<StreamHealth["kind"], string>> = {
   lost: "lost",
   unplaced: "unreachable (location unknown)",
 };
-
-/**
- * Consumers that only this server has. Up to 2.14 also those with fewer replicas than their stream: any removal may
- * reset them.
- */
-function consumersAtRisk(view: View, stream: StreamHealth, server: string): readonly string[] {
-  const names = new Set(consumersOn(view, stream, server).map(({ name }) => name));
-  if (view.rules.resetsSmallerConsumers && stream.seen !== null) {
-    for (const { name, replicas } of knownOr(stream.seen.consumers, [])) {
-      if (knownOr(replicas, 0) < (stream.wanted ?? 1)) names.add(name);
-    }
-  }
-  return [...names];
-}
 
 /** R1 streams that the watch did not see shortly before their server died. */
 function baselines({ view, contacts }: UnattendedQuestion, dead: ServerHealth): readonly Reservation[] {
