@@ -37,6 +37,15 @@ describe("the streams to restore into an account", () => {
     await assert.rejects(select("SHOP", "S*"), { code: "NO_STREAMS" });
   });
 
+  it("are not another account's because its own are newer than the snapshot", async (context) => {
+    const scene = await RepositoryScene.start(context);
+    const snapshot = await scene.snapshot(4, [entryOf("S1", 5)]);
+    await scene.snapshot(2, [entryOf("S1", 3), entryOf("CARTS", 3, { account: "SHOP" })]);
+    const select = (...streams: string[]) => selectStreams(scene.repository, { snapshot, streams, account: "SHOP" });
+    await assert.rejects(select(), { code: "NO_STREAMS" });
+    assert.equal((await select("APP/*")).length, 1);
+  });
+
   it("are not another account's because its own are released", async (context) => {
     const { repository, select } = await withShop(context);
     await writeRelease(repository, { account: "SHOP", stream: "S1", until: hoursAgo(5) });

@@ -7,7 +7,7 @@ import type { Repository } from "../repository/repository.ts";
 import { lastBackups } from "../repository/retention/backup-histories.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
 import type { ExpiredEntry, StreamName } from "../repository/snapshots/kept-backups.ts";
-import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
 import { readReleases } from "../repository/snapshots/releases.ts";
 import { type StreamEntry, wasMissing, wasPresent } from "../repository/snapshots/snapshot.ts";
 import { suspectedList } from "../text/comma-list.ts";
@@ -168,7 +168,11 @@ export async function selectStreams(
   // A released stream has left `latest`, but its name still belongs to its account.
   const released = isLatest && hasOtherAccount ? await readReleases(repository) : [];
   const ownStreams = [...available, ...released].filter((stream) => stream.account === account);
-  const preferred = ownStreams.length > 0 ? ownStreams : streamsOfPredecessor(states, { account, logins });
+  let preferred: readonly StreamName[] = ownStreams;
+  if (preferred.length === 0) preferred = streamsOfPredecessor(states, { account, logins });
+  // An account that got its first stream after this snapshot is another tenant, and no successor.
+  if (preferred.length === 0 && hasOtherAccount && !isLatest)
+    preferred = [...(await latestEntries(repository)).values()].filter((entry) => entry.account === account);
   const chosen = inOneAccount(withoutOtherTenants(candidates, names, preferred), selection.streams);
   const statesByKey = new Map(states.map((state) => [keyOf(state.entry), state]));
   const matches = {
