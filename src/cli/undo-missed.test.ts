@@ -126,6 +126,22 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       assert.deepEqual(await warnings(scene), {});
     });
 
+    it("CU-14: warns about the messages that a limit removes between a plain restore and the next backup", async () => {
+      const scene = await open("RESTORED", { max_msgs: 10 });
+      await createConsumer(scene.nc, "RESTORED", { durable_name: "audit" });
+      await scene.publish(10);
+      await scene.consume("ship", 3);
+      await scene.consume("audit", 3);
+      await scene.backUp();
+      await scene.session.api.deleteStream("RESTORED");
+      await relight(0, "restore", "latest", "RESTORED");
+      await scene.consume("audit", 7);
+      await scene.publish(10);
+      await scene.backUp();
+      assert.deepEqual(await warnings(scene), { ship: 7 });
+      await relight(0, "release", "RESTORED");
+    });
+
     it("CU-14: has the delivered messages in a backup if they are lost before the next regular one", async () => {
       const scene = await open("LOST_AGAIN", { max_msgs: 10 });
       for (let round = 0; round < 2; round++) await scene.publish(10).then(() => scene.backUp());

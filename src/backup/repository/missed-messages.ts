@@ -11,7 +11,11 @@ import { onlyPublishes, type RestoreRecord } from "../../repository/restores/res
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import type { MissedRange } from "../../repository/snapshots/missed-range.ts";
 import { isLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { type StreamRecord, withRemovedMessages } from "../../repository/snapshots/stream-record.ts";
+import {
+  type StoredConsumer,
+  type StreamRecord,
+  withRemovedMessages,
+} from "../../repository/snapshots/stream-record.ts";
 import { oldest } from "../../source/apply-limits.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { plainState } from "../../source/stream-state.ts";
@@ -124,14 +128,18 @@ async function findNewRanges(
 ): Promise<readonly MissedRange[]> {
   const { restores } = inspection;
   const last = sameStreamBackup(lastBackupOf(inspection), reading.checked);
-  // A loss has its own alarm, and a rebuilt stream has new counters.
+  // A loss has its own alarm, and a rebuilt stream has new counters. Only those of a plain restore are known.
   const hasLoss = reading.purges?.loss !== undefined || reading.history?.notes.some(isLoss);
-  if (!last || hasLoss || !restores.every(onlyPublishes)) return [];
+  if (!last || hasLoss) return [];
+  const creation = restores[0] && isPlainRestoreOf(last, restores[0]) ? restores[0] : undefined;
+  if (!restores.every((restore) => restore === creation || onlyPublishes(restore))) return [];
   const { info } = reading.stored;
   const own = changeOf(last.record, { ...record, info });
   const limits = limitNames.filter((name) => Number.isFinite(strictest(own, name)));
   const moved = restores.flatMap(({ movedConsumers = [] }) => movedConsumers);
-  const durables = last.record.consumers.filter((one) => isOfApplication(one) && !moved.includes(one.name));
+  const durables = last.record.consumers
+    .filter((one) => isOfApplication(one) && !moved.includes(one.name))
+    .map((consumer) => (creation ? asRestored(consumer, creation, record) : consumer));
   if (limits.length === 0 || durables.length === 0) return [];
 
   const { entry, record: known } = own.unseen > 0 ? await withFollowedMessages(context, last, followed) : last;
@@ -179,6 +187,23 @@ async function findNewRanges(
       ranges.push({ consumer: consumer.name, count, first: among.first, last: among.last, limits, ...times });
   }
   return ranges;
+}
+
+const isPlainRestoreOf = ({ record }: LastBackup, { action, backups, isElsewhere }: RestoreRecord): boolean =>
+  action === "create" && !isElsewhere && backups.some((takenAt) => takenAt >= record.takenAt);
+
+/**
+ * A backed-up consumer with the counters from which it has continued after a plain restore. A count of deliveries that is
+ * too low only weakens the proof. A consumer that was created after the restore keeps its old time, so it proves nothing.
+ */
+function asRestored(consumer: StoredConsumer, restore: RestoreRecord, now: StreamRecord): StoredConsumer {
+  const created = now.consumers.find(({ name }) => name === consumer.name)?.created;
+  if (created === undefined || Date.parse(created) > Date.parse(restore.at)) return consumer;
+  const { delivered, ack_floor, num_ack_pending } = consumer;
+  // Servers before 2.15 create the consumers of a memory stream anew.
+  const restoredCount =
+    now.config.storage === "memory" ? 0 : (num_ack_pending > 0 ? ack_floor : delivered).consumer_seq;
+  return { ...consumer, created, delivered: { ...delivered, consumer_seq: restoredCount } };
 }
 
 const positionOf = ({ delivered }: ConsumerCounters): number => delivered.stream_seq;
