@@ -6,6 +6,7 @@ import type { ConsumerConfig } from "./api-types.ts";
 
 const sequencesOf = (list: readonly number[]): SequenceRanges =>
   SequenceRanges.from(list.map((sequence) => [sequence, sequence] as const));
+const fromSequence21 = { deliver_policy: "by_start_sequence", opt_start_seq: 21 };
 const contiguous = unreadStream({ first_seq: 1, last_seq: 30, messages: 30 });
 
 /** The floor of a consumer that reports floor 0, and sequence 24 as its last delivery. */
@@ -33,7 +34,13 @@ describe("an unset ack floor", () => {
   });
 
   it("is not below the configured start, however many redeliveries there were", async () => {
-    assert.equal(await findFloor({ deliver_policy: "by_start_sequence", opt_start_seq: 21 }, 500, contiguous), 20);
+    const metadata = { "_nats.req.level": "0" };
+    assert.equal(await findFloor({ ...fromSequence21, metadata }, 500, contiguous), 20);
+  });
+
+  it("is below the configured start if a server before 2.11 may have delivered earlier messages", async () => {
+    assert.equal(await findFloor(fromSequence21, 4, contiguous), 20);
+    assert.equal(await findFloor(fromSequence21, 10, contiguous), 14);
   });
 
   it("CU-09: stays 0 where the count proves nothing", async () => {

@@ -2,7 +2,8 @@ import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { ConsumerConfig, ConsumerInfo } from "./api-types.ts";
 import { filtersOf } from "./consumer-filters.ts";
 
-type ReportedPosition = Pick<ConsumerInfo, "config" | "delivered" | "ack_floor" | "num_ack_pending">;
+type ReportedPosition = Pick<ConsumerInfo, "config" | "delivered" | "ack_floor" | "num_ack_pending"> &
+  Pick<DeliveryCount, "beforeFilterChange">;
 
 /** The messages of a stream, as far as a search for a consumer's start needs them. */
 export interface SearchedStream {
@@ -15,6 +16,12 @@ export interface DeliveryCount {
   readonly lastDelivered: number;
   /** Includes redeliveries. */
   readonly deliveries: number;
+  readonly beforeFilterChange?: FilteredCount | undefined;
+}
+
+/** The deliveries of a consumer while it had other filters. Counting back over a wider filter would stop too late. */
+export interface FilteredCount extends Omit<DeliveryCount, "beforeFilterChange"> {
+  readonly filters: readonly string[];
 }
 
 /**
@@ -35,14 +42,15 @@ export function hasUnsetFloor({ config, ack_floor, num_ack_pending }: ReportedPo
  */
 export async function findStartFloor(
   config: ConsumerConfig,
-  { lastDelivered, deliveries }: DeliveryCount,
+  count: DeliveryCount,
   stream: SearchedStream,
 ): Promise<number> {
+  const { lastDelivered, deliveries, filters } = count.beforeFilterChange ?? { ...count, filters: filtersOf(config) };
   // This policy skips matching messages, so the count proves nothing.
   if (config.deliver_policy === "last_per_subject") return 0;
-  const startSequence = Number(config.opt_start_seq ?? 0);
+  const startSequence = mayPrecedeStart(config) ? 0 : Number(config.opt_start_seq ?? 0);
   const configuredFloor = startSequence > 0 && startSequence <= lastDelivered ? startSequence - 1 : 0;
-  const subjects = filtersOf(config).filter((subject) => subject !== ">");
+  const subjects = filters.filter((subject) => subject !== ">");
   let remaining = deliveries;
   for (let end = lastDelivered, width = Math.max(1, deliveries); end > configuredFloor; end -= width, width *= 2) {
     const window = stream.sequences.upTo(end).above(Math.max(configuredFloor, end - width));
@@ -52,6 +60,13 @@ export async function findStartFloor(
   }
   return configuredFloor;
 }
+
+/**
+ * Servers before 2.11 start a consumer at the end of the stream if its start sequence lies beyond that. Later ones record
+ * their API level in each consumer that they create.
+ */
+const mayPrecedeStart = ({ metadata }: ConsumerConfig): boolean =>
+  (metadata as Readonly<Record<string, string>> | null | undefined)?.["_nats.req.level"] === undefined;
 
 /** The first of the last `count` sequences. */
 function firstOfLast(sequences: SequenceRanges, count: number): number {
@@ -71,7 +86,8 @@ export async function withStartFloors<Consumer extends ReportedPosition>(
   return await Array.fromAsync(consumers, async (consumer) => {
     if (!hasUnsetFloor(consumer)) return consumer;
     const { stream_seq: lastDelivered, consumer_seq: deliveries } = consumer.delivered;
-    const floor = await findStartFloor(consumer.config, { lastDelivered, deliveries }, stream);
+    const { config, beforeFilterChange } = consumer;
+    const floor = await findStartFloor(config, { lastDelivered, deliveries, beforeFilterChange }, stream);
     return { ...consumer, ack_floor: { ...consumer.ack_floor, stream_seq: floor } };
   });
 }

@@ -126,12 +126,13 @@ export const consumerStories = {
     await scene.delete("ship");
     await scene.apply("ship", successor);
     await scene.send(6);
-    await scene.consume("ship", 2);
+    // Earlier deliveries than its last one could fall into its first second, and would then be repeated.
+    await scene.consume("ship", 1);
     assert.deepEqual(await scene.listed(), ["ship"]);
     assert.match(await scene.undoShip(), /will receive 5 missed messages[\s\S]*--keep-order/);
     await scene.apply("ship", successor);
-    const got = await scene.consumeAll("ship", 6);
-    assert.deepEqual(got.toSorted(), ["m21", "m23", "m25", "m27", "m29", "m35"]);
+    const got = await scene.consumeAll("ship", 7);
+    assert.deepEqual(got.toSorted(), ["m21", "m23", "m25", "m27", "m29", "m33", "m35"]);
     await scene.assertUntouched();
   },
 

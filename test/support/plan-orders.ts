@@ -5,7 +5,7 @@ import { parseServerVersion, type ServerVersion } from "../../src/jetstream/serv
 import { planRestore } from "../../src/restore/plan/plan-restore.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "../../src/restore/plan/restore-plan.ts";
 
-const facts: ArchiveFacts = {
+export const facts: ArchiveFacts = {
   format: "v1",
   decodedBytes: 1_000_000,
   messages: 100,

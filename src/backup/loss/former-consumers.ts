@@ -146,9 +146,14 @@ export function sighting(
 /** A stream that overwrites its messages has a gap for most of them. */
 const maxGaps = 100;
 
+/** The sequences up to a consumer's position that a backup lacks after its first message. Pure. */
+export const gapsUpTo = (live: SequenceRanges | undefined, position: number): SequenceRanges =>
+  live?.count && position > live.first
+    ? SequenceRanges.from([[live.first, position]]).difference(live)
+    : new SequenceRanges();
+
 function findGaps(live: SequenceRanges | undefined, position: number): FormerConsumer["gaps"] {
-  if (!live?.count || position <= live.first) return undefined;
-  const gaps = SequenceRanges.from([[live.first, position]]).difference(live);
+  const gaps = gapsUpTo(live, position);
   return gaps.count > 0 && gaps.runs <= maxGaps ? [...gaps] : undefined;
 }
 

@@ -8,13 +8,14 @@ const maxPendingRuns = 1_000;
 
 /** Undefined if no message is pending. Pure. */
 export function progressAboveFloor(consumer: StoredConsumer): ProgressAboveFloor | undefined {
-  const { delivered, ack_floor, num_ack_pending } = consumer;
+  const { delivered, ack_floor, num_ack_pending, beforeFilterChange } = consumer;
   if (num_ack_pending === 0) return undefined;
   const progress: ProgressAboveFloor = {
     lastDelivered: delivered.stream_seq,
     deliveries: delivered.consumer_seq - ack_floor.consumer_seq,
     pendingCount: num_ack_pending,
     ...(hasUnsetFloor(consumer) && { isFloorUnset: true }),
+    ...(beforeFilterChange && { beforeFilterChange }),
   };
   const state = storedState(consumer);
   if (state === undefined) return progress;

@@ -58,10 +58,12 @@ export async function readConsumers({ api }: Pick<Session, "api">, request: Cons
  */
 function withStoredState(live: ConsumerInfo, stored: StoredConsumer | undefined): StoredConsumer {
   if (stored === undefined || live.num_ack_pending === 0) return live;
-  const { exactState, carriedState: _carried, stateRequestedAt, ...storedInfo } = stored;
+  const { exactState, carriedState: _carried, beforeFilterChange, stateRequestedAt, ...storedInfo } = stored;
   const current = stateRequestedAt === undefined ? live : { ...live, stateRequestedAt };
   const isUnmoved = exactState !== undefined && hasSamePending(storedInfo, live);
-  return isUnmoved ? { ...current, exactState } : withCarriedState(current, stored);
+  return isUnmoved
+    ? { ...current, exactState, ...(beforeFilterChange && { beforeFilterChange }) }
+    : withCarriedState(current, stored);
 }
 
 /**

@@ -103,7 +103,7 @@ function operatorHint(view: View, stream: StreamHealth, loss: LostPosition): str
   }
   if (restarted.length > 0) {
     return (
-      "Restoring the consumer's position rebuilds the stream and resets these in-memory consumers: " +
+      "Restoring the consumer's position rebuilds the stream, which may remove mem_storage from these consumers: " +
       `${shortNameList(restarted)}. To keep the current position, pass ${accept}. ` +
       `To restore it anyway, run: ${undo}`
     );
@@ -119,8 +119,9 @@ function operatorHint(view: View, stream: StreamHealth, loss: LostPosition): str
 }
 
 /**
- * The consumers that would lose their position if this one's were restored. If the server cannot reset the consumer in
- * place, the undo rebuilds the stream. On some servers that restarts the in-memory consumers that cannot be reset.
+ * The consumers that could lose `mem_storage` if this one's position were restored. If the server cannot reset the consumer in
+ * place, the undo rebuilds the stream. On some servers, the in-memory consumers that cannot be reset then
+ * become file consumers.
  */
 function consumersRestartedByUndo({ rules }: View, { seen }: StreamHealth, name: string): readonly string[] {
   if (!rules.restartsMemoryConsumers) return [];

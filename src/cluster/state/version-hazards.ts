@@ -46,7 +46,7 @@ export interface ClusterRules {
   readonly resetsConsumersOnRequest: boolean;
   /** Every server supports that reset. */
   readonly canResetConsumers: boolean;
-  /** A rebuilt stream may restart the in-memory consumers that start at its end (2.14.4 and later patches). */
+  /** A rebuilt stream cannot keep both position and storage of in-memory consumers that start at its end (2.14.4 and later patches). */
   readonly restartsMemoryConsumers: boolean;
   /**
    * Streams on a removed server count against the account's limits until the other servers are restarted (up to

@@ -16,6 +16,8 @@ export interface ConsumerChange {
   readonly keepsStart?: true | undefined;
   /** Written without `mem_storage`, so that a server reads its position from a v1 archive. */
   readonly isSentOnDisk?: true | undefined;
+  /** Written with the deliver policy `by_start_sequence`, and the first sequence that it still needs. */
+  readonly startsAtFloor?: true | undefined;
 }
 
 /** An edit of an archive's content. An empty edit keeps everything. */

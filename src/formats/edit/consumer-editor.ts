@@ -1,5 +1,6 @@
 import type { ArchivedConsumer } from "../archive/archive-report.ts";
 import { isStreamName } from "../directory/backup-json.ts";
+import { effectiveFloor } from "../filestore/consumer-state.ts";
 import type { ArchiveEdit } from "./archive-edit.ts";
 import {
   type ConsumerEdit,
@@ -90,6 +91,8 @@ export class ConsumerEditor {
       ...consumer.config,
       ...change.fields,
       ...(change.isSentOnDisk && { mem_storage: null }),
+      ...(change.startsAtFloor &&
+        consumer.state && { deliver_policy: "by_start_sequence", opt_start_seq: effectiveFloor(consumer.state) + 1 }),
     });
     const state =
       change.keepsStart && consumer.state ? withStartPosition(consumer.state, consumer.config) : consumer.state;

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { exactConsumer, stuckConsumer } from "../../../test/support/stuck-consumer.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { withStartFloors } from "../../jetstream/ack-floor.ts";
 import { countUnrecordedAcks, storedState, withCarriedState } from "./carried-state.ts";
 import type { StoredConsumer } from "./stream-record.ts";
 
@@ -33,6 +35,26 @@ describe("a carried consumer state", () => {
   it("does not replace a newer state", () => {
     const newer = withCarriedState(later, exactConsumer(2_050, [10, 50]));
     assert.equal(restored(withCarriedState(newer, earlier))?.delivered, 2_050);
+  });
+
+  it("CU-09: finds the start of a consumer whose filter was widened while its first message was pending", async () => {
+    const unset = (filter_subject: string, delivered: StoredConsumer["delivered"]): StoredConsumer => ({
+      ...later,
+      config: { ...later.config, deliver_policy: "new", filter_subject },
+      ack_floor: pair(0, 0),
+      delivered,
+    });
+    // It received 10 and 20 through the narrow filter, and then 21 to 24.
+    const widened = withCarriedState(unset(">", pair(4, 22)), unset("a", pair(2, 20)));
+    const narrow = SequenceRanges.from([
+      [10, 10],
+      [20, 20],
+    ]);
+    const [restored] = await withStartFloors([withCarriedState(unset(">", pair(6, 24)), widened)], {
+      sequences: SequenceRanges.from([[1, 30]]),
+      select: async (among) => among.intersection(narrow),
+    });
+    assert.equal(restored?.ack_floor.stream_seq, 9);
   });
 
   const changes: Record<string, Partial<StoredConsumer>> = {

@@ -9,7 +9,9 @@ import {
   pendingAcks,
   redelivered,
 } from "../../formats/filestore/consumer-state.ts";
+import { hasUnsetFloor } from "../../jetstream/ack-floor.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { filtersOf } from "../../jetstream/consumer-filters.ts";
 import type { StoredConsumer } from "./stream-record.ts";
 
 /** About 15,000 pending messages. A follower writes the state again with every new position. */
@@ -30,7 +32,8 @@ export function storedState(consumer: StoredConsumer): ConsumerState | undefined
  * Invariant: an acknowledged message stays acknowledged until the consumer is reset or re-created. If 2,000 messages
  * were delivered and only message 1 was pending, then 2 to 2,000 are still done when the floor is still 0 an hour later.
  */
-export function withCarriedState(current: StoredConsumer, earlier: StoredConsumer | undefined): StoredConsumer {
+export function withCarriedState(reading: StoredConsumer, earlier: StoredConsumer | undefined): StoredConsumer {
+  const current = earlier ? withEarlierFilter(reading, earlier) : reading;
   const carriedState = earlier?.exactState ?? earlier?.carriedState;
   if (earlier === undefined || carriedState === undefined || carriedState.length > maxCarriedLength) return current;
   const needsState = current.num_ack_pending > 0 && current.exactState === undefined;
@@ -40,6 +43,16 @@ export function withCarriedState(current: StoredConsumer, earlier: StoredConsume
   if (!followsFrom(state, earlier, current) || countAcksAboveFloor(state) === 0) return current;
   const hasNewerState = (storedState(current)?.delivered.consumer ?? 0) > state.delivered.consumer;
   return hasNewerState ? current : { ...current, carriedState };
+}
+
+/** While the ack floor is unset, only the first filter leads back to the consumer's start: see `findStartFloor`. */
+function withEarlierFilter(current: StoredConsumer, earlier: StoredConsumer): StoredConsumer {
+  if (!hasUnsetFloor(current) || !hasUnsetFloor(earlier) || current.beforeFilterChange) return current;
+  const { stream_seq: lastDelivered, consumer_seq: deliveries } = earlier.delivered;
+  const filters = filtersOf(earlier.config);
+  const hasChanged = String(filters) !== String(filtersOf(current.config));
+  const { beforeFilterChange = hasChanged ? { lastDelivered, deliveries, filters } : undefined } = earlier;
+  return beforeFilterChange ? { ...current, beforeFilterChange } : current;
 }
 
 /** At most how many acknowledged messages a restore delivers again, because no stored state covers them. Pure. */

@@ -4,6 +4,7 @@
 // - A "queue" is a stream that deletes acknowledged messages.
 
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { FilteredCount } from "../../jetstream/ack-floor.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import type { LoweredLimits, PositionCause } from "./finding.ts";
@@ -42,6 +43,8 @@ export interface StoredConsumer extends ConsumerInfo {
    * `exactState` for current. Read both with `storedState`.
    */
   readonly carriedState?: string | undefined;
+  /** Set if its filter has changed while its ack floor was unset. */
+  readonly beforeFilterChange?: FilteredCount | undefined;
   /** When a backup last requested a snapshot of a large stream for this consumer's state. RFC 3339. */
   readonly stateRequestedAt?: string | undefined;
 }
@@ -158,6 +161,7 @@ export interface ProgressAboveFloor {
   readonly pendingCount: number;
   /** The server reported floor 0 instead of the consumer's start. */
   readonly isFloorUnset?: true | undefined;
+  readonly beforeFilterChange?: FilteredCount | undefined;
   /** From the exact state: it had acknowledged all its messages up to `upTo`, except the runs in `pending`. */
   readonly exact?:
     | { readonly upTo: number; readonly pending: readonly (readonly [first: number, last: number])[] }

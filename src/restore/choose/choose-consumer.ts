@@ -12,7 +12,7 @@ import { shortNameList, timeText } from "../../text/text.ts";
 import type { ConsumerUndo } from "../plan/choices.ts";
 import { accidentText, locateFiles } from "./accident.ts";
 import { Accidents } from "./find-accidents.ts";
-import { consumerAt, withFollowedPosition } from "./former-positions.ts";
+import { consumerAt, withAllGaps, withFollowedPosition } from "./former-positions.ts";
 
 export interface ChosenConsumer {
   readonly undo: ConsumerUndo;
@@ -48,10 +48,12 @@ export async function chooseConsumer(
     // A consumer that was deleted later may have received every message up to then.
     const foundAt = lostSince?.foundAt ?? at.toISOString();
     const then = { ...found.seen, cause: "went-back", foundAt, next: lostSince?.next } as const;
-    return { undo: { name, former: [then], at: at.toISOString() } };
+    return { undo: { name, former: [await withAllGaps(repository, last, then)], at: at.toISOString() } };
   }
   if (!at && former.length > 0) {
-    const exact = await Array.fromAsync(former, (one) => withFollowedPosition(repository, last, one));
+    const exact = await Array.fromAsync(former, async (one) =>
+      withAllGaps(repository, last, await withFollowedPosition(repository, last, one)),
+    );
     return { undo: { name, former: exact }, accident: consumerAccidents(last, exact)[0] };
   }
   if (found) return { undo: { name, former: [] } };

@@ -1,10 +1,21 @@
-import { formerConsumers, isConsumerRecreated, isOfApplication, sighting } from "../../backup/loss/former-consumers.ts";
+import {
+  formerConsumers,
+  gapsUpTo,
+  isConsumerRecreated,
+  isOfApplication,
+  sighting,
+} from "../../backup/loss/former-consumers.ts";
 import { readLostPositions } from "../../backup/loss/skipped-messages.ts";
 import { findConsumersAhead } from "../../backup/repository/consumers-ahead.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { type RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
-import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import {
+  onlyPublishes,
+  type RestoreRecord,
+  readRestores,
+  restoresSince,
+} from "../../repository/restores/restore-records.ts";
+import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import { statesAt } from "../../source/choose-state.ts";
@@ -66,6 +77,29 @@ export async function consumerAt(
   return consumer && { consumer, seen: sighting(consumer, { record, takenAt: entry.takenAt }) };
 }
 
+/**
+ * Completes the messages that a position's backup lacks, which the consumer may have passed without a delivery. A record
+ * lists only a few ranges, and those of release 1.4.0 list none. That matters once a restore has brought messages back. If
+ * retention has removed the backup, any message may be among them.
+ */
+export async function withAllGaps(
+  repository: Repository,
+  stream: Pick<StreamEntry, "account" | "stream">,
+  former: FormerConsumer,
+): Promise<FormerConsumer> {
+  const { backup, position } = former;
+  if (backup === undefined || former.gaps !== undefined || position === 0) return former;
+  const hasRestoredMessages = (await readRestores(repository)).some(
+    (restore) =>
+      keyOf(restore) === keyOf(stream) && restore.at > backup && restore.returned > 0 && !onlyPublishes(restore),
+  );
+  if (!hasRestoredMessages) return former;
+  const { entry } = (await statesAt(repository, new Date(backup), { withSafety: true })).get(keyOf(stream)) ?? {};
+  const record = entry?.takenAt === backup && (await repository.readRecord(entry.record).catch(unlessUnreadable));
+  if (!record) return { ...former, gaps: [[1, position]] };
+  return { ...former, firstSequence: record.state.first_seq, gaps: [...gapsUpTo(record.live, position)] };
+}
+
 /** A follower asks for positions about once a second. */
 const closeEnoughMs = 250;
 
@@ -92,5 +126,5 @@ export async function withFollowedPosition(
     if (found && isSame) [best, low] = [found, middle];
     else high = middle;
   }
-  return { ...former, ...best.seen, aboveFloor: best.seen.aboveFloor };
+  return { ...former, ...best.seen, aboveFloor: best.seen.aboveFloor, gaps: best.seen.gaps };
 }

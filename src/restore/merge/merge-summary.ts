@@ -1,4 +1,5 @@
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
+import { effectiveFloor } from "../../formats/filestore/consumer-state.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
@@ -8,13 +9,14 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { History } from "../../source/merge/history.ts";
-import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
+import { type MergedConsumer, pendingOf } from "../../source/merge/merge-consumers.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { timeText } from "../../text/text.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { formatConsumerNames } from "../plan/consumer-names.ts";
-import { canBeReset, skipsBacklog } from "../plan/consumer-positions.ts";
+import { canBeReset, mayRecreateConsumers, restartsOnElection } from "../plan/consumer-positions.ts";
 import { isOrdered } from "../plan/plan-consumers.ts";
+import { isCopy } from "../plan/plan-redeliveries.ts";
 import { roomForSwap } from "../plan/required-space.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
 import { restoreSeconds } from "../plan/restore-seconds.ts";
@@ -49,8 +51,10 @@ export function summaryOf(
   const liveRelation = isMoved ? causeOfMove : relation;
   const aboveFloors = new Map(live?.reported.map((one) => [one.name, countRepeats(one, live, merge)]));
   const { grows = 0, stages = 0 } = live ? roomForSwap(version, live.info, merged.description.facts) : {};
+  const found = live ? liveRelation : "missing";
+  const unbounded = found !== "continued" && isCopy(merged.description.config) && ({ isUnbounded: true } as const);
   return {
-    found: live ? liveRelation : "missing",
+    found,
     way: "swap",
     mayAppend: false,
     returning: spanOf(returning),
@@ -64,7 +68,7 @@ export function summaryOf(
     inNoBackup,
     consumed,
     removedAgain: removed,
-    consumers: toldConsumers(merged, aboveFloors, version),
+    consumers: toldConsumers(merged, aboveFloors, version).map((consumer) => ({ ...consumer, ...unbounded })),
     waiting: withWaitingPulls(live?.reported ?? []),
     otherSettings: live ? settingsOf(older.description.config, live.info.config) : [],
     refusedSeconds: restoreSeconds({ messages, bytes: decodedBytes }, clustered),
@@ -108,10 +112,14 @@ function toldConsumers(
     const consumer = byName.get(one.name);
     // A copy sets its own consumer to where it has got, and the plan says that of the copy.
     if (consumer?.config.sourcing) return [];
-    // A warning says that it skips its backlog, so the plan must not promise it any messages.
-    if (consumer && skipsBacklog(consumer.config, description.config, version)) return [];
-    const startsAgain = consumer && mayRepeatHistory(consumer, version);
-    const passed = startsAgain ? sequences.upTo(consumer.state?.delivered.stream ?? 0).count : 0;
+    const startsAgain =
+      consumer &&
+      (mayRepeatHistory(consumer, version) || restartsOnElection(consumer.config, description.config, version));
+    const state = consumer?.state;
+    const delivered = sequences.upTo(state?.delivered.stream ?? 0);
+    const mayLoseAcks = state && mayRecreateConsumers(description.config, version);
+    const acksAboveFloor = mayLoseAcks ? delivered.above(effectiveFloor(state)).difference(pendingOf(state)).count : 0;
+    const passed = startsAgain ? delivered.count : acksAboveFloor;
     const twice = one.twice + passed + (aboveFloors.get(one.name) ?? 0);
     return consumer && !consumer.config.durable_name && (isOrdered(consumer) || one.gets + twice === 0)
       ? []

@@ -4,7 +4,7 @@ import { limitOf } from "../../jetstream/limit-of.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { consumersLostInV1 } from "./consumer-positions.ts";
+import { consumersLostInV1, consumersLostInV2 } from "./consumer-positions.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
 import type { Refusal, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { maxBytesMeanwhile } from "./share-quota.ts";
@@ -80,6 +80,7 @@ export function chooseRoute(source: RestoreSource, config: StreamConfig, target:
     return facts.needsIndex && rules.readsDeletes ? "as-v1" : "as-is";
   }
   if (!rules.accepts.includes("v2")) return "as-v1";
+  if (config.storage !== "memory" && consumersLostInV2(facts).length > 0) return "as-v1";
   // A server reserves nothing for a v2 archive beyond max_bytes.
   if (target.tight?.has(config.name) && !saysProgress) return "as-is";
   const needsV1 = saysProgress || v2LosesDuplicateWindow(source, config, target.version);
@@ -110,7 +111,7 @@ export function staysCompressedAsV2(
   const { facts } = source;
   if (!isV2Possible(source, version) || !benefitsFromCompression(config, facts)) return false;
   if (isSwap && facts.messages > maxMessagesForV2Swap) return false;
-  if (needsSourcePositions(config, version)) return false;
+  if (needsSourcePositions(config, version) || consumersLostInV2(facts).length > 0) return false;
   if (source.hasMessageIds && v2LosesDuplicateWindow(source, config, version)) return false;
   return acceptsAllAsV2(source, config, maxPayload);
 }

@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import {
   chooseRecreationMethod,
   planMemoryConsumers,
+  planStartSequences,
   type RecreationCase,
-  supersededWarnings,
 } from "./consumer-positions.ts";
 
 const release = (text: string): ServerVersion => parseServerVersion(text) ?? assert.fail(text);
@@ -55,29 +54,32 @@ it("changes the deliver policy of a recreated consumer only if nothing else reac
     assert.equal(chooseRecreationMethod(archived, { ...usual, ...changes }), method, JSON.stringify(archived));
 });
 
-it("warns of replicas that skip superseded messages in a backlog", () => {
-  const warns = (version: string, num_replicas: number, position: number): boolean => {
-    const facts = { consumers: [consumer({ deliver_policy: "last_per_subject" }, position)], streamLastSequence: 100 };
-    return supersededWarnings(facts, { name: "S", num_replicas }, release(version)).length > 0;
+const content = (only: ConsumerFacts) => ({ consumers: [only], messages: 100, firstSequence: 1, lastSequence: 100 });
+
+it("gives a start sequence to a consumer whose replicas would skip superseded messages in its backlog", () => {
+  const changes = (version: string, num_replicas: number, position: number): boolean => {
+    const facts = content(consumer({ deliver_policy: "last_per_subject" }, position));
+    const { change } = planStartSequences(facts, { name: "S", num_replicas }, release(version), { isSentAsV2: false });
+    return change[0]?.startsAtFloor === true;
   };
   assert.deepEqual(
-    [warns("2.10.26", 3, 60), warns("2.12.8", 3, 60), warns("2.10.26", 1, 60), warns("2.10.26", 3, 100)],
+    [changes("2.10.26", 3, 60), changes("2.12.8", 3, 60), changes("2.10.26", 1, 60), changes("2.10.26", 3, 99)],
     [true, false, false, false],
   );
 });
 
-it("lets an in-memory consumer skip only messages that stay readable, and warns of it", () => {
-  const plan = (version: ServerVersion, policy: string, stream: Partial<StreamConfig> = {}, moved?: string): string => {
-    const consumers = [consumer({ mem_storage: true, deliver_policy: policy })];
+it("restores an in-memory consumer on disk if it would skip its backlog otherwise", () => {
+  const plan = (version: ServerVersion, policy: string, position = 60, moved?: string): string => {
+    const facts = content(consumer({ mem_storage: true, deliver_policy: policy }, position));
     const undo = moved === undefined ? undefined : { name: moved, former: [] };
-    const { change, warnings } = planMemoryConsumers(consumers, { name: "S", ...stream }, version, undo);
+    const { change, warnings } = planMemoryConsumers(facts, { name: "S" }, version, undo);
     return `${change[0]?.isSentOnDisk ? "on disk" : "in memory"}: ${warnings.join()}`;
   };
   const strict = release("2.14.4");
   assert.equal(plan(release("2.14.3"), "new"), "on disk: ");
   assert.equal(plan(strict, "all"), "in memory: ");
-  assert.match(plan(strict, "new", {}, "other"), /^in memory: .*skip any backlog/);
-  assert.match(plan(strict, "new", { retention: "interest" }), /^on disk: .*without mem_storage/);
-  assert.match(plan(strict, "new", {}, "c"), /^on disk: .*without mem_storage/);
+  assert.match(plan(strict, "new"), /^on disk: .*without mem_storage/);
+  assert.equal(plan(strict, "new", 100, "other"), "in memory: ");
+  assert.match(plan(strict, "new", 100, "c"), /^on disk: .*without mem_storage/);
   assert.match(plan({ ...release("2.12.8"), alternatives: [strict] }, "all"), /^in memory: .*repeat messages/);
 });

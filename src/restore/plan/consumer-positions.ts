@@ -3,7 +3,7 @@ import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import { versionRules } from "../../jetstream/version-rules.ts";
+import { mayStraddle215, versionRules } from "../../jetstream/version-rules.ts";
 import type { ConsumerUndo } from "./choices.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
 
@@ -136,81 +136,100 @@ export const consumersLostInV1 = (
 ): ConsumerFacts[] =>
   consumers.filter((consumer) => hasMemoryPosition(consumer, stream) && !canBeReset(consumer.config, version));
 
-/** Warns of a server bug that no read-back can see, because the consumer reports the right position. Pure. */
-export function supersededWarnings(
-  { consumers, streamLastSequence }: Pick<ArchiveFacts, "consumers" | "streamLastSequence">,
-  stream: StreamConfig,
-  version: ServerVersion,
-): string[] {
-  if (!versionRules(version).replicasSkipSuperseded || stream.max_msgs_per_subject === 1) return [];
-  const affected = consumers.filter(({ config, state }) => {
-    const isReplicated = (stream.num_replicas ?? 1) > 1 && config.num_replicas !== 1;
-    const hasBacklog = state !== undefined && state.delivered.stream_seq < streamLastSequence;
-    return config.deliver_policy === "last_per_subject" && isLongLivedConsumer(config) && isReplicated && hasBacklog;
-  });
-  if (affected.length === 0) return [];
-  return [
-    `on nats-server ${version.text}, replicated ${formatConsumerNames(affected)} (last_per_subject) may receive only the newest backlog message of each subject`,
-  ];
-}
+/** An upper bound for the messages that a consumer still needs. It ignores filters and gaps. */
+const maxBacklog = (consumer: ConsumerFacts, { messages, lastSequence }: StreamContent): number =>
+  Math.min(messages, Math.max(0, lastSequence - floorOf(consumer)));
 
-/** For a v2 archive. The server creates each consumer at its start, and ignores an earlier position as outdated. Pure. */
-export function beforeStartWarnings(consumers: readonly ConsumerFacts[], version: ServerVersion): string[] {
-  const affected = consumers.filter(isBeforeStart);
-  if (affected.length === 0) return [];
-  return [
-    `nats-server ${version.text} may move ${formatConsumerNames(affected)} ahead to the configured start sequence. ` +
-      "The result will include a command that recovers skipped messages",
-  ];
-}
+type StreamContent = Pick<ArchiveFacts, "consumers" | "messages" | "firstSequence" | "lastSequence">;
 
-/** The case of {@link planMemoryConsumers} in which the server cannot keep both position and configuration. Pure. */
-export function skipsBacklog(config: ConsumerConfig, stream: StreamConfig, version: ServerVersion): boolean {
-  const { updatesConsumerStorage, accepts } = versionRules(version);
-  const isLost = config.mem_storage === true && !updatesConsumerStorage && !accepts.includes("v2");
-  return isLost && startsAtEnd(config) && stream.storage !== "memory" && stream.retention !== "interest";
-}
-
-export interface MemoryConsumersPlan {
+export interface PositionsPlan {
   readonly change: readonly ConsumerChange[];
   readonly warnings: readonly string[];
 }
 
 /**
+ * The consumers that would skip to their start sequence if they were sent in a v2 archive. The server creates each consumer
+ * at its start, and ignores a state with a lower ack floor as outdated. Pure.
+ */
+export const consumersLostInV2 = ({ consumers, firstSequence }: StreamContent): ConsumerFacts[] =>
+  consumers.filter((consumer) => {
+    const nextSequence = Math.max(floorOf(consumer) + 1, firstSequence);
+    return consumer.state !== undefined && nextSequence < Number(consumer.config.opt_start_seq ?? 0);
+  });
+
+/**
+ * Whether the restore may have to recreate the consumers at their ack floors, because a meta leader before 2.15 ignores
+ * those that a newer server has restored: see `assignIgnoredConsumers`. An election decides that. Pure.
+ */
+export const mayRecreateConsumers = (stream: StreamConfig, version: ServerVersion): boolean =>
+  (stream.num_replicas ?? 1) > 1 && mayStraddle215(version);
+
+/** Whether a new leader of this restored consumer starts with the last message of each subject: see `replicasSkipSuperseded`. Pure. */
+export function restartsOnElection(config: ConsumerConfig, stream: StreamConfig, version: ServerVersion): boolean {
+  const isReplicated = (stream.num_replicas ?? 1) > 1 && config.num_replicas !== 1;
+  const hasSkipList = config.deliver_policy === "last_per_subject" && stream.max_msgs_per_subject !== 1;
+  return isReplicated && hasSkipList && versionRules(version).replicasSkipSuperseded;
+}
+
+/**
+ * Gives a start sequence to the consumers that would skip messages with their own deliver policy. The result reports the
+ * changed configuration. Pure.
+ */
+export function planStartSequences(
+  content: StreamContent,
+  stream: StreamConfig,
+  version: ServerVersion,
+  { isSentAsV2 }: { readonly isSentAsV2: boolean },
+): PositionsPlan {
+  const maySkipSuperseded = (consumer: ConsumerFacts): boolean =>
+    consumer.state !== undefined &&
+    isLongLivedConsumer(consumer.config) &&
+    restartsOnElection(consumer.config, stream, version) &&
+    maxBacklog(consumer, content) > 1;
+  const affected = isSentAsV2 ? consumersLostInV2(content) : content.consumers.filter(maySkipSuperseded);
+  if (affected.length === 0) return { change: [], warnings: [] };
+  return {
+    change: affected.map(({ name }) => ({ name, fields: {}, startsAtFloor: true })),
+    warnings: [
+      `${formatConsumerNames(affected)} will get a new start sequence (deliver policy by_start_sequence), because nats-server ${version.text} ` +
+        "could skip the backlog otherwise. Declarations with the original configuration will fail",
+    ],
+  };
+}
+
+/** Whether {@link planMemoryConsumers} keeps the position of this consumer only by removing `mem_storage`. Pure. */
+export function mayLoseMemoryStorage(config: ConsumerConfig, stream: StreamConfig, version: ServerVersion): boolean {
+  const { updatesConsumerStorage, accepts } = versionRules(version);
+  const isLost = config.mem_storage === true && !updatesConsumerStorage && !accepts.includes("v2");
+  return isLost && startsAtEnd(config) && stream.storage !== "memory" && stream.retention !== "interest";
+}
+
+/**
  * Plans the consumers with `mem_storage` of a v1 archive. They are sent as file consumers, and get the setting back by an
- * update. A server that refuses this update forces a choice between position and configuration. The configuration wins,
- * because skipped messages can still be read, unless an interest stream would delete them or the operator has asked for
- * the position (`undo`). Pure.
+ * update. A server that refuses this update forces a choice between position and configuration. The position wins if a
+ * restart by the deliver policy could skip a message, or if the operator has asked for it (`undo`). Pure.
  */
 export function planMemoryConsumers(
-  consumers: readonly ConsumerFacts[],
+  content: StreamContent,
   stream: StreamConfig,
   version: ServerVersion,
   undo: ConsumerUndo | undefined,
-): MemoryConsumersPlan {
-  const affected = consumersLostInV1(consumers, stream, version);
+): PositionsPlan {
+  const affected = consumersLostInV1(content.consumers, stream, version);
   const sendOnDisk = ({ name }: ConsumerFacts): ConsumerChange => ({ name, fields: {}, isSentOnDisk: true });
   if (versionRules(version).updatesConsumerStorage) return { change: affected.map(sendOnDisk), warnings: [] };
 
   const moved = undo ? [undo, ...(undo.others ?? [])].map(({ name }) => name) : [];
-  const fateOf = ({ name, config }: ConsumerFacts): "onDisk" | "skipping" | "repeating" => {
-    if (moved.includes(name)) return "onDisk";
-    // Only in a cluster of mixed versions, which supports neither the reset nor the update.
-    if (!startsAtEnd(config)) return "repeating";
-    return stream.retention === "interest" ? "onDisk" : "skipping";
-  };
-  const { onDisk = [], skipping = [], repeating = [] } = Object.groupBy(affected, fateOf);
+  const needsPosition = (consumer: ConsumerFacts): boolean =>
+    moved.includes(consumer.name) || (startsAtEnd(consumer.config) && maxBacklog(consumer, content) > 0);
+  const onDisk = affected.filter(needsPosition);
+  // Only in a cluster of mixed versions, which supports neither the reset nor the update.
+  const repeating = affected.filter((consumer) => !needsPosition(consumer) && !startsAtEnd(consumer.config));
   const reason = `nats-server ${version.text} cannot restore the position of an in-memory consumer`;
   const warnings: string[] = [];
   if (onDisk.length > 0) {
     warnings.push(
       `${formatConsumerNames(onDisk)} will be restored without mem_storage, because ${reason}. Declarations with mem_storage will fail`,
-    );
-  }
-  if (skipping.length > 0) {
-    warnings.push(
-      `${formatConsumerNames(skipping)} will restart at the end of the stream and skip any backlog, because ${reason}. ` +
-        "The result will include a command that recovers skipped messages",
     );
   }
   if (repeating.length > 0) {

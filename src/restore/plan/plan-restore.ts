@@ -8,7 +8,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute, keepsPositionsAsV2, staysCompressedAsV2, v2LosesDuplicateWindow } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
-import { beforeStartWarnings, planMemoryConsumers, supersededWarnings } from "./consumer-positions.ts";
+import { planMemoryConsumers, planStartSequences } from "./consumer-positions.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
 import { planConfig } from "./plan-config.ts";
@@ -80,9 +80,11 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   // The archive of a stream in memory cannot be converted to v1.
   const mustStayV2 = prefersV2 || config.storage === "memory";
   const isV1 = !mustStayV2 && (changesConsumers || isSentAsV1({ route: archiveRoute, format: facts.format }));
-  const inMemory = planMemoryConsumers(isV1 ? restored : [], config, target.version, options.consumer);
-  const change = merged([...edits, ...inMemory.change]);
-  const isConverted = isV1 && (changesConsumers || inMemory.change.length > 0);
+  const content = (sent: boolean) => ({ ...facts, consumers: sent ? restored : [] });
+  const inMemory = planMemoryConsumers(content(isV1), config, target.version, options.consumer);
+  const starts = planStartSequences(content(oneByOne === undefined), config, target.version, { isSentAsV2: !isV1 });
+  const change = merged([...edits, ...inMemory.change, ...starts.change]);
+  const isConverted = isV1 && (changesConsumers || change.length > 0);
   const route = oneByOne ?? (isConverted ? "as-v1" : archiveRoute);
 
   const halfMade = existing && (holderOf(existing).leftover ?? target.halfMade?.find(({ name }) => name === stream));
@@ -102,13 +104,7 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
     halfMade,
     outcome,
     now,
-    consumers: [
-      ...consumers.warnings,
-      ...inMemory.warnings,
-      ...(oneByOne ? [] : supersededWarnings({ ...facts, consumers: restored }, config, target.version)),
-      ...(route === "as-is" && facts.format === "v2" ? beforeStartWarnings(restored, target.version) : []),
-      ...lifetimes.warnings,
-    ],
+    consumers: [...consumers.warnings, ...inMemory.warnings, ...starts.warnings, ...lifetimes.warnings],
   });
   const { refusals } = found;
   const isSkipped = outcome === "skip" && !halfMade;

@@ -18,6 +18,7 @@ import { groupDigits } from "../../text/text.ts";
 import { limitsFor } from "./account-limits.ts";
 import { raisedLimits } from "./choices.ts";
 import { unpackedBytes } from "./choose-route.ts";
+import { mayRecreateConsumers } from "./consumer-positions.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
 import { consumersLosingTimers, withEarlyDeliveryWarning } from "./early-deliveries.ts";
 import { type LiveSurroundings, withLiveImpact } from "./live-impact.ts";
@@ -204,7 +205,7 @@ function withBackupDetails(plan: RestorePlan, inputs: RestoreInputs, content: Co
   return {
     ...plan,
     ...(tail && { tail: planTail(tail, target.clustered) }),
-    ...estimateRedeliveries(plan, backup, content),
+    ...estimateRedeliveries(plan, inputs, content),
     changes: [...editChanges(inputs, content), ...plan.changes],
     warnings: [...backup.warnings, ...(tail ? tailWarnings(tail) : []), ...(content.warnings ?? []), ...plan.warnings],
   };
@@ -212,8 +213,8 @@ function withBackupDetails(plan: RestorePlan, inputs: RestoreInputs, content: Co
 
 /** Estimates the redeliveries to restored consumers. A merge computes its own. */
 function estimateRedeliveries(
-  { action, route, expected }: RestorePlan,
-  { live: backupSequences, lastDelivered }: BackupDescription,
+  { action, route, expected, config }: RestorePlan,
+  { backup: { live: backupSequences, lastDelivered }, target: { version } }: RestoreInputs,
   { facts, kept: keptSequences }: Content,
 ): Pick<RestorePlan, "redeliveries"> {
   const restoresConsumers = (action === "create" || action === "replace") && expected.consumers.length > 0;
@@ -223,7 +224,9 @@ function estimateRedeliveries(
     facts: { ...facts, consumers: facts.consumers.filter(({ name }) => names.has(name)) },
     sequences: keptSequences ?? backupSequences,
     lastDelivered,
-    startsAtFloors: route === "by-message" || route === "through-mirror",
+    startsAtFloors: route === "by-message" || route === "through-mirror" || mayRecreateConsumers(config, version),
+    stream: config,
+    version,
   });
   return { redeliveries };
 }

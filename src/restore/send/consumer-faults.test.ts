@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { ConsumerConfig, ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import { findChangedSettings, findJump, recoverSkippedHint } from "./consumer-faults.ts";
+import { findChangedSettings, findJump, findUnknownStarts, recoverSkippedHint } from "./consumer-faults.ts";
 
 const stream = { config: { name: "S" }, state: { first_seq: 1, last_seq: 100 } } as StreamInfo;
 const at60 = { consumer_seq: 60, stream_seq: 60 };
@@ -43,4 +43,22 @@ it("recovers skipped messages with the consumer's filters", () => {
     recoverSkippedHint("S", "c", { filter_subjects: ["a.>", "b"] }, 61),
     /: nats consumer add S c-from-61 --pull --deliver 61 --filter 'a\.>' --filter b --defaults$/,
   );
+});
+
+it("does not call a consumer exact whose start a cluster of 2.10 did not report", () => {
+  const outcomes = (serverVersion: string, num_replicas: number, stream_seq: number): unknown => {
+    const pair = { consumer_seq: 0, stream_seq };
+    const consumer = {
+      ...archived({ deliver_policy: "last" }),
+      state: { delivered: pair, ack_floor: pair, pending: 0 },
+    };
+    const backup = {
+      config: { name: "S", num_replicas },
+      serverVersion,
+      facts: { messages: 9, consumers: [consumer] },
+    };
+    return findUnknownStarts(backup).map(({ outcome }) => outcome);
+  };
+  assert.deepEqual(outcomes("2.10.26", 3, 0), ["behind"]);
+  assert.deepEqual([outcomes("2.11.11", 3, 0), outcomes("2.10.26", 1, 0), outcomes("2.10.26", 3, 8)], [[], [], []]);
 });

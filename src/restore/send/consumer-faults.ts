@@ -1,11 +1,13 @@
 import { ignoring } from "../../errors.ts";
-import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
+import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { filtersOf, subjectsOf } from "../../jetstream/consumer-filters.ts";
 import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { isAtLeast, parseServerVersion } from "../../jetstream/server-version.ts";
+import type { BackupDescription, ConsumerOutcome } from "../../source/backup-source.ts";
 import { floorOf, skipsIfRestarted } from "../plan/consumer-positions.ts";
 import type { Fault } from "../plan/fault.ts";
 
@@ -69,6 +71,26 @@ export const skippedFault = (stream: string, { name, config, first, last, resume
     `It skips messages between sequences ${first} and ${last}`,
   hint: recoverSkippedHint(stream, name, config, first),
 });
+
+/**
+ * On 2.10, a replicated consumer with the policy `last` reports position 0 until its first delivery, wherever it has started.
+ * It is restored at that position. Pure.
+ */
+export function findUnknownStarts({ config: stream, facts, serverVersion }: BackedUpStream): ConsumerOutcome[] {
+  const version = parseServerVersion(serverVersion ?? "");
+  if ((stream.num_replicas ?? 1) === 1 || facts.messages < 2 || (version && isAtLeast(version, 2, 11))) return [];
+  return facts.consumers
+    .filter(({ config, state }) => config.deliver_policy === "last" && state?.delivered.stream_seq === 0)
+    .map(({ name }) => ({
+      name,
+      outcome: "behind",
+      text: `consumer "${name}" will start at the first message, because the server did not report its start`,
+    }));
+}
+
+type BackedUpStream = Pick<BackupDescription, "config" | "serverVersion"> & {
+  readonly facts: Pick<ArchiveFacts, "messages" | "consumers">;
+};
 
 /** Pure. */
 export const lostConsumerFault = (stream: string, name: string): Fault => ({

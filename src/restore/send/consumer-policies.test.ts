@@ -34,8 +34,6 @@ const startingAtEnd: Record<string, ConsumerConfig> = {
 };
 const push: Record<string, ConsumerConfig> = { push: { deliver_subject: "jobs", deliver_group: "workers" } };
 const every = { ...fetchable, ...startingAtEnd, ...push };
-/** See `replicasSkipSuperseded`. */
-const { subjects: _, ...withoutSubjects } = every;
 
 interface Case {
   readonly version: string;
@@ -43,14 +41,14 @@ interface Case {
   readonly consumers: Record<string, ConsumerConfig>;
   readonly route: string;
   readonly replicas?: number;
-  /** The server cannot keep the positions of the consumers that start at the end. */
-  readonly skips?: true;
+  /** The consumers whose position the server can keep only with another configuration. */
+  readonly changed?: readonly string[];
 }
 
 const cases = testedCases<Case>(
   [
     { version: "2.12", storage: "file", consumers: every, route: "as-v1" },
-    { version: "2.14", storage: "file", consumers: every, route: "as-v1", skips: true },
+    { version: "2.14", storage: "file", consumers: every, route: "as-v1", changed: Object.keys(startingAtEnd) },
     { version: "2.10", storage: "memory", consumers: every, route: "by-message" },
     { version: "2.12", storage: "memory", consumers: fetchable, route: "through-mirror" },
   ],
@@ -62,7 +60,7 @@ const cases = testedCases<Case>(
   { version: "2.14", storage: "memory", consumers: every, route: "by-message" },
   { version: "2.14", storage: "memory", consumers: { ...fetchable, ...push }, route: "through-mirror" },
   { version: "2.15", storage: "memory", consumers: every, route: "as-is" },
-  { version: "2.10", storage: "file", consumers: withoutSubjects, route: "as-v1", replicas: 3 },
+  { version: "2.10", storage: "file", consumers: every, route: "as-v1", replicas: 3, changed: ["subjects"] },
   { version: "2.12", storage: "file", consumers: every, route: "as-v1", replicas: 3 },
   { version: "2.15", storage: "file", consumers: every, route: "as-is", replicas: 3 },
   { version: "2.10", storage: "memory", consumers: every, route: "by-message", replicas: 3 },
@@ -109,20 +107,22 @@ const publish = (nc: NatsConnection, first: number, last: number): Promise<unkno
     sequences(first, last).map((sequence) => ({ subject: `S.${sequence % 3}`, payload: `${sequence}` })),
   );
 
-for (const { version, storage, consumers, route, replicas = 1, skips } of cases) {
-  const outcome = skips ? "reports skipped messages" : "keeps positions and configurations";
+for (const { version, storage, consumers, route, replicas = 1, changed = [] } of cases) {
+  const outcome =
+    changed.length > 0 ? "keeps positions, and reports changed configurations" : "keeps positions and configurations";
   it(`${outcome}: ${storage} stream, ${route}, R${replicas}, nats-server ${version}`, async () => {
     await using story = replicas > 1 ? await StoryCluster.start(version) : await StoryServer.start(version);
     const { session } = story;
     const nc = session.api.connection;
     const directory = join(story.directory, "backup");
     const names = Object.keys(consumers);
-    const declare = async (): Promise<void> => {
-      for (const [durable_name, config] of Object.entries(consumers))
+    const unchanged = names.filter((name) => !changed.includes(name));
+    const declare = async (only = names): Promise<void> => {
+      for (const [durable_name, config] of Object.entries(consumers).filter(([name]) => only.includes(name)))
         await createConsumer(nc, "S", { durable_name, mem_storage: storage === "file", ...config });
     };
     const configs = (): Promise<unknown[]> =>
-      Array.fromAsync(names, async (name) => (await consumerInfo(nc, name)).config);
+      Array.fromAsync(unchanged, async (name) => (await consumerInfo(nc, name)).config);
     await createStream(nc, { name: "S", subjects: ["S.*"], storage }, { replicas });
     await declare();
     await publish(nc, 1, 30);
@@ -139,17 +139,12 @@ for (const { version, storage, consumers, route, replicas = 1, skips } of cases)
     const [result] = await restoreStreams(session, { sources, ifExists: "fail", tool });
     assert.ok(result?.status === "restored", JSON.stringify(result));
     const { plan, outcome } = result.done;
-    const skipping = skips ? Object.keys(startingAtEnd) : [];
-    const faulty = (outcome.faults ?? []).map(({ text }) => /^consumer "(\w+)" lost its position/.exec(text)?.[1]);
-    assert.deepEqual([plan.route, faulty.sort()], [route, skipping.sort()]);
-    assert.equal(
-      plan.warnings.some((warning) => warning.includes("skip any backlog")),
-      skips === true,
-    );
+    const faulty = (outcome.faults ?? []).map(({ text }) => /^consumer "(\w+)" was restored with/.exec(text)?.[1]);
+    assert.deepEqual([plan.route, faulty.sort()], [route, changed.toSorted()]);
     assert.deepEqual(await configs(), original);
-    await declare();
+    await declare(unchanged);
     const backlog = sequences(31, 45).filter((sequence) => !deleted.includes(sequence));
-    for (const name of names.filter((name) => !skipping.includes(name))) {
+    for (const name of names) {
       const expected = matching(name, backlog);
       assert.deepEqual(await work(nc, name, expected.length), expected, name);
       assert.equal(outcome.consumers.find((consumer) => consumer.name === name)?.outcome, "exact", name);
@@ -234,7 +229,7 @@ for (const { version, storage, replicas = 1, mem_storage = false } of unstartedC
     const [result] = await restoreStreams(session, { sources, ifExists: "fail", tool });
     assert.ok(result?.status === "restored", JSON.stringify(result));
     await declare();
-    assert.equal(result.done.outcome.faults, undefined);
+    assert.deepEqual(result.done.outcome.faults ?? [], []);
     for (const name of Object.keys(startingAtEnd)) {
       const expected = matching(name, sequences(1, 17));
       assert.deepEqual(await work(nc, name, 3), expected.slice(0, 3), name);
@@ -244,29 +239,38 @@ for (const { version, storage, replicas = 1, mem_storage = false } of unstartedC
 
 interface BeforeStartCase extends UnstartedCase {
   readonly worked: number;
-  readonly skips?: true;
+  /** The first message stays unacknowledged, so the server reports no ack floor. */
+  readonly isStuck?: true;
+  readonly changesStart?: true;
 }
 
 const beforeStartCases = testedCases<BeforeStartCase>(
-  [{ version: "2.15", storage: "memory", worked: 3, skips: true }],
-  { version: "2.15", storage: "memory", worked: 0, skips: true },
+  [
+    { version: "2.15", storage: "memory", worked: 3, changesStart: true },
+    { version: "2.10", storage: "memory", worked: 0, isStuck: true },
+  ],
+  { version: "2.15", storage: "memory", worked: 0, changesStart: true },
+  { version: "2.15", storage: "memory", worked: 0, isStuck: true, changesStart: true },
   { version: "2.15", storage: "memory", worked: 10 },
   { version: "2.15", storage: "file", worked: 3 },
+  { version: "2.15", storage: "file", worked: 3, replicas: 3 },
   { version: "2.14", storage: "file", worked: 0 },
   { version: "2.10", storage: "file", worked: 0, replicas: 3 },
   { version: "2.12", storage: "file", worked: 0, replicas: 3 },
   { version: "2.14", storage: "file", worked: 0, replicas: 3 },
 );
 
-for (const { version, storage, worked, replicas = 1, skips } of beforeStartCases) {
-  it(`skips nothing silently at position ${worked} with a start of 10: ${storage} stream, R${replicas}, nats-server ${version}`, async () => {
+for (const { version, storage, worked, replicas = 1, isStuck, changesStart } of beforeStartCases) {
+  const position = isStuck ? "a pending first message" : `position ${worked}`;
+  it(`skips nothing at ${position} with a start of 10: ${storage} stream, R${replicas}, nats-server ${version}`, async () => {
     await using origin = await StoryServer.start("2.10");
     const directory = join(origin.directory, "backup");
     const old = origin.session.api.connection;
     await createStream(old, { name: "S", subjects: ["S.*"], storage });
     await createConsumer(old, "S", { durable_name: "late", deliver_policy: "by_start_sequence", opt_start_seq: 10 });
     await publish(old, 1, 12);
-    await work(old, "late", worked);
+    if (isStuck) await old.request("$JS.API.CONSUMER.MSG.NEXT.S.late", "1", { timeout: 11_000, noMux: true });
+    await work(old, "late", isStuck ? 10 : worked);
     await eventually(async () => assert.equal((await consumerInfo(old, "late")).ack_floor.stream_seq, worked));
     await backupStream(origin.session, { stream: "S", directory, tool });
 
@@ -274,10 +278,9 @@ for (const { version, storage, worked, replicas = 1, skips } of beforeStartCases
     const sources = directorySources(await readBackup(directory));
     const [result] = await restoreStreams(target.session, { sources, ifExists: "fail", replicas, tool });
     assert.ok(result?.status === "restored", JSON.stringify(result));
-    const faults = (result.done.outcome.faults ?? []).map(({ text }) => text.replace(/.*It skips /, ""));
-    assert.deepEqual(faults, skips ? [`messages between sequences ${worked + 1} and 9`] : []);
-    assert.equal(/start sequence/.test(result.plan.warnings.join()), Boolean(skips));
-    const first = skips ? 10 : worked + 1;
-    assert.deepEqual(await work(target.session.api.connection, "late", 13 - first), sequences(first, 12));
+    const faults = (result.done.outcome.faults ?? []).map(({ text }) => /opt_start_seq: (\d+)/.exec(text)?.[1]);
+    assert.deepEqual(faults, changesStart ? [`${worked + 1}`] : []);
+    assert.equal(/start sequence/.test(result.plan.warnings.join()), Boolean(changesStart));
+    assert.deepEqual(await work(target.session.api.connection, "late", 12 - worked), sequences(worked + 1, 12));
   });
 }

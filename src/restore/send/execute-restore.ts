@@ -15,7 +15,7 @@ import type { RestorePlan } from "../plan/restore-plan.ts";
 import { isSentAsV1 } from "../plan/sent-format.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
 import { assignIgnoredConsumers } from "./assign-consumers.ts";
-import { confirmJumps, lostConsumerFault, skippedFault } from "./consumer-faults.ts";
+import { confirmJumps, findUnknownStarts, lostConsumerFault, skippedFault } from "./consumer-faults.ts";
 import { type BlockEnds, encryptBlocks } from "./encrypt-blocks.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
@@ -128,7 +128,9 @@ async function withSkippedMessages({ api }: Session, { info, outcome }: ReadBack
 
 /** Adds the consumers that were inexact in the backup already, which reading the stream back cannot show. */
 function withInexactConsumers(outcome: RestoreOutcome, { backup }: PreparedRestore): RestoreOutcome {
-  const inexact = new Map(backup.inexact.map((consumer) => [consumer.name, consumer]));
+  const inexact = new Map(
+    [...findUnknownStarts(backup), ...backup.inexact].map((consumer) => [consumer.name, consumer]),
+  );
   const consumers = outcome.consumers.map((consumer) =>
     consumer.outcome === "exact" ? (inexact.get(consumer.name) ?? consumer) : consumer,
   );

@@ -31,6 +31,8 @@ export interface MergedConsumer extends ConsumerOrder {
   readonly gets: number;
   /** At most so many messages reach it that it has had before, with those of `goesBack`. */
   readonly twice: number;
+  /** The total is unknown: `twice` leaves out the messages that a mirror or sourcing stream copies from its origins again. */
+  readonly isUnbounded?: true | undefined;
   /** The part of `twice` that the live stream still has: a rollback or a recreation has set the consumer back. */
   readonly liveRepeats?: number | undefined;
 }

@@ -51,10 +51,6 @@ export async function playApplicationStep(installation: Installation, step: Appl
       installation.report(ledger.judgeEarlyJobs(), step.stream);
     }
   }
-  const startsBySequence = spec.consumers.some(({ policy }) => policy === "by_start_sequence");
-  const leavesPending = step.do === "work" && (step.isStuck || step.postpones);
-  if (leavesPending && startsBySequence && installation.parts.setup.versions.includes("2.10"))
-    installation.note("stuck-before-start", step.stream);
   if (step.do === "work") noteFinishedJobs(installation, ledger);
   if (step.do === "tidy-bucket") await tidyBucket(installation, ledger);
   if (step.do === "tenant-leaves") {

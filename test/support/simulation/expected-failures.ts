@@ -15,14 +15,10 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: [],
   },
   {
-    cause: "on 2.11 to 2.14, the restore of a memory stream changes a start sequence that was not reached",
-    codes: ["changed-start"],
+    cause:
+      "the server can restore the position of a consumer only with another configuration, which the result reports",
+    codes: ["changed-consumer"],
     after: ["recovery"],
-  },
-  {
-    cause: "a message before the start sequence, which 2.10 has delivered, is not redelivered after a restore",
-    codes: ["skipped-messages"],
-    after: ["stuck-before-start"],
   },
   {
     cause: "a backup or merge of a large queue behind a leaf link is refused, and needs a direct connection",

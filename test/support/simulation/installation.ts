@@ -172,12 +172,20 @@ export class Installation {
   /** The application declares its streams and consumers, which must always succeed. */
   async startApplication(): Promise<void> {
     const refusals = await this.parts.application.declare(this.parts.setup.streams);
-    const inMemory = this.parts.setup.streams.filter(({ isInMemory }) => isInMemory);
     const codeOf = (text: string): string =>
-      text.includes("start sequence can not") && inMemory.some(({ name }) => text.includes(`.${name}.`))
-        ? "changed-start"
+      this.parts.setup.streams.some((stream) => isForcedChange(stream, text))
+        ? "changed-consumer"
         : "application-refused";
     this.report(refusals.map((text) => ({ invariant: 1, code: codeOf(text), text })));
     await this.observe();
   }
 }
+
+/** Whether a refused declaration is about a setting that some servers cannot restore together with the position. */
+const isForcedChange = ({ name: stream, isInMemory, isReplicated, consumers }: StreamSpec, refusal: string): boolean =>
+  consumers.some((consumer) => {
+    if (!refusal.includes(`.${stream}.${consumer.name}`)) return false;
+    if (refusal.includes("start sequence can not")) return isInMemory || consumer.isInMemory;
+    if (refusal.includes("storage type can not")) return consumer.isInMemory;
+    return refusal.includes("deliver policy can not") && isReplicated && consumer.policy === "last_per_subject";
+  });

@@ -37,7 +37,7 @@ interface Streams {
 }
 
 /** By stream key: what a command has said that it would do. */
-export function announcementsOf({ args, code, lines }: Ran, streams: Streams): Map<string, Announcement> {
+export function announcementsOf({ args, lines }: Ran, streams: Streams): Map<string, Announcement> {
   // Its JSON has steps instead of such plans, so it gets the benefit of the doubt for all but removals.
   const unspecific: Announcement = { removesMessages: false, changesSettings: false, maxRepeats: new Map() };
   const uncovered = streamsWithUncoveredSwap(lines);
@@ -56,7 +56,6 @@ export function announcementsOf({ args, code, lines }: Ran, streams: Streams): M
     const announcement = {
       ...announcementOf(plan, args),
       admitsLostPublishes: uncovered.includes(plan.stream),
-      ...(code === 3 && { reportedSkips: reportedSkips(result) }),
       ...(result.status === "failed" && { returning: undefined }),
     };
     announcements.set(streams.keyOf(plan.target?.account, plan.stream) ?? "", announcement);
@@ -72,12 +71,6 @@ function streamsWithUncoveredSwap(output: unknown): string[] {
   const { in_no_backup: gaps } = output as { in_no_backup?: readonly { stream: string; during_swap?: boolean }[] };
   if (gaps) return gaps.filter((gap) => gap.during_swap).map(({ stream }) => stream);
   return Object.values(output).flatMap(streamsWithUncoveredSwap);
-}
-
-export function reportedSkips({ faults = [] }: { readonly faults?: readonly { readonly text: string }[] }) {
-  const pattern = /consumer "(\w+)" lost its position.* between sequences (\d+) and (\d+)\b/;
-  const matches = faults.map(({ text }) => pattern.exec(text)).filter((match) => match !== null);
-  return new Map(matches.map(([, name = "", first, last]) => [name, [Number(first), Number(last)] as const]));
 }
 
 function announcementOf(

@@ -1,6 +1,6 @@
 import type { Installation } from "./installation.ts";
 import { isCritical } from "./oracle/alarms.ts";
-import { announcementsOf, printedCommands, reportedSkips } from "./read-output.ts";
+import { announcementsOf, printedCommands } from "./read-output.ts";
 
 /**
  * Presses "Undo" for each loss that the web UI shows, and returns whether any job has run. The page offers a command as
@@ -25,10 +25,7 @@ export async function undoOnWeb(installation: Installation): Promise<boolean> {
     hasRun = true;
     transcript.push(`    web UI: undo ${name} -> ${state}: ${text}`);
     installation.note("recovery");
-    const skips = reportedSkips({ faults: text.split("\n").map((line) => ({ text: line })) });
-    const announcements = announcementsOf(preview, installation);
-    for (const [key, planned] of announcements) announcements.set(key, { ...planned, reportedSkips: skips });
-    await installation.observeCommand(announcements);
+    await installation.observeCommand(announcementsOf(preview, installation));
     if (preview.code !== 0 && state === "done") {
       const difference = `the web UI has undone the loss, but its command fails: ${preview.brief}`;
       installation.report([{ invariant: 4, code: "interfaces-differ", text: difference }]);

@@ -105,9 +105,9 @@ describe("where an undo puts a consumer", () => {
       [316, 316],
       [320, 329],
     ]);
-    const last = (deliveries: number, num_redelivered = 0): number | undefined =>
-      lastUndelivered(passed, { delivered: { consumer_seq: deliveries, stream_seq: 329 }, num_redelivered });
-    assert.deepEqual([last(11), last(10), last(8), last(12), last(10, 1)], [0, 316, 321, undefined, undefined]);
+    const last = (deliveries: number): number =>
+      lastUndelivered(passed, { delivered: { consumer_seq: deliveries, stream_seq: 329 } });
+    assert.deepEqual([last(11), last(10), last(8), last(12)], [0, 316, 321, 0]);
   });
 
   it("gives a consumer of a work queue every job that the queue has", () => {

@@ -285,17 +285,13 @@ function predictEffects(situation: MoveSituation, progress: Progress, redelivers
 }
 
 /**
- * Finds where a new consumer really started. `passed` holds its messages from its creation to its last delivery. If that
- * is ten and it counts seven deliveries, it skipped the first three, and the result is the sequence of the third.
- * Returns 0 if it skipped none, and undefined if redeliveries make the count unreliable. Pure.
+ * Finds a message that a new consumer has certainly passed without a delivery. `passed` holds its messages from its creation
+ * to its last delivery. If that is ten and it counts seven deliveries, it skipped at least the first three, and the result
+ * is the sequence of the third. Returns 0 if the count proves no skip. Pure.
  */
-export function lastUndelivered(
-  passed: SequenceRanges,
-  { delivered, num_redelivered }: Pick<ConsumerInfo, "delivered" | "num_redelivered">,
-): number | undefined {
+export function lastUndelivered(passed: SequenceRanges, { delivered }: Pick<ConsumerInfo, "delivered">): number {
   let undelivered = passed.count - delivered.consumer_seq;
-  if (undelivered < 0 || num_redelivered > 0) return undefined;
-  if (undelivered === 0) return 0;
+  if (undelivered <= 0) return 0;
   for (const [first, last] of passed) {
     if (undelivered <= last - first + 1) return first + undelivered - 1;
     undelivered -= last - first + 1;

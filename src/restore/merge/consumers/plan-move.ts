@@ -270,8 +270,9 @@ interface Start {
 const startingMs = { single: 1_000, replicated: 10_000 };
 
 /**
- * Finds where a consumer started. With `isEarly`, the recorded time is only a lower bound. The delivery count of a live
- * consumer then gives the exact start. Otherwise the latest possible start is assumed, so that no message is missed.
+ * Finds where a consumer started. With `isEarly`, the recorded time is only a lower bound. The latest possible start is
+ * then assumed, so that no message is missed. The delivery count of a live consumer can prove a later start, but never an
+ * earlier one: a skipped message and a finished redelivery cancel out.
  */
 async function findStart(
   start: ConsumerStart | undefined,
@@ -281,16 +282,16 @@ async function findStart(
   const { stream } = context;
   const sequenceBeforeStart = await resolveStart(start, context);
   if (!start?.isEarly) return { sequenceBeforeStart, isExact: true };
-  if (live) {
-    const passed = stream.sequences.above(sequenceBeforeStart).upTo(live.info.delivered.stream_seq);
-    const canCount = filtersOf(live.info.config).length === 0 || !isTooLargeToCount(passed, stream);
-    const lastSkipped = canCount ? lastUndelivered(await live.matching(passed), live.info) : undefined;
-    if (lastSkipped !== undefined)
-      return { sequenceBeforeStart: Math.max(sequenceBeforeStart, lastSkipped), isExact: true };
-  }
   const waitMs = startingMs[(stream.description.config.num_replicas ?? 1) > 1 ? "replicated" : "single"];
   const latestStartNs = (parseRfc3339(start.time ?? "") ?? 0n) + BigInt(waitMs) * 1_000_000n;
-  return { sequenceBeforeStart: await lastSequenceBefore(stream, latestStartNs), isExact: false };
+  const latestByTime = await lastSequenceBefore(stream, latestStartNs);
+  if (!live) return { sequenceBeforeStart: latestByTime, isExact: false };
+  const passed = stream.sequences.above(sequenceBeforeStart).upTo(live.info.delivered.stream_seq);
+  const canCount = filtersOf(live.info.config).length === 0 || !isTooLargeToCount(passed, stream);
+  const lastSkipped = canCount ? lastUndelivered(await live.matching(passed), live.info) : 0;
+  // It has received its last delivery, so it started no later.
+  const latest = Math.min(latestByTime, Math.max(sequenceBeforeStart, live.info.delivered.stream_seq - 1));
+  return { sequenceBeforeStart: Math.max(latest, lastSkipped), isExact: false };
 }
 
 /** The sequence before the first message since a time. */

@@ -9,7 +9,7 @@ import { applyMerge, type Merge } from "../../../source/merge/merge-histories.ts
 import { RepositorySource } from "../../../source/repository-source.ts";
 import { type Context, currentDate } from "../../../system/context.ts";
 import type { Choices, ConsumerUndo } from "../../plan/choices.ts";
-import { skipsBacklog } from "../../plan/consumer-positions.ts";
+import { mayLoseMemoryStorage } from "../../plan/consumer-positions.ts";
 import type { LiveHistory } from "../live-history.ts";
 import { type MoveContext, type PlannedMove, planMove } from "./plan-move.ts";
 import { type SeenRecord, skippingConsumers } from "./skipping-consumers.ts";
@@ -127,7 +127,7 @@ export async function readUnverifiedNotes(
   });
   return unverified.map((doubted) => {
     const consumer = consumers.find(({ name }) => name === doubted.name);
-    return consumer && skipsBacklog(consumer.config, live.info.config, version)
+    return consumer && mayLoseMemoryStorage(consumer.config, live.info.config, version)
       ? unmovableNote(entry.stream, consumer, firstReused + shift)
       : unverifiedNote(keyOf(entry), doubted);
   });

@@ -74,6 +74,37 @@ describe("the undo of a consumer", () => {
     const [move] = plan?.merge?.moved?.moves ?? [];
     assert.deepEqual([plan?.merge?.way, move?.position, move?.missed], ["swap", 4, 1]);
   });
+
+  it("CU-03: does not let a redelivery hide a message that a successor skipped while it started", async () => {
+    const scene = await afterDeletion();
+    await letTimePass();
+    const created = scene.stream.setConsumer("ship", 10, { deliver_policy: "new" });
+    await letTimePass();
+    scene.publish(3);
+    // It started after message 11, and received 12 twice.
+    const position = { consumer_seq: 3, stream_seq: 13 };
+    scene.stream.consumers.set("ship", { ...created, delivered: position, ack_floor: position });
+    const { plan } = await scene.undo({ dryRun: true }, { request });
+    assert.deepEqual(plan?.merge?.moved?.moves[0]?.kept?.pending, [[5, 12]]);
+  });
+
+  it("CU-03: does not skip a restored message from one of many gaps in the position's backup", async () => {
+    const scene = new MergeScene();
+    scene.publish(300);
+    scene.stream.setConsumer("ship", 0);
+    const complete = await scene.backUp();
+    const remaining = scene.stream.messages.filter(({ seq }) => seq % 2 === 1);
+    scene.stream.messages.splice(0, 300, ...remaining);
+    scene.stream.setConsumer("ship", 300);
+    await scene.backUp();
+    scene.stream.consumers.delete("ship");
+    scene.stream.setConsumer("ship", 0);
+    await scene.backUp();
+    await scene.undo({ append: false }, { sources: [scene.source(complete)] });
+    assert.equal(scene.stream.texts.length, 300);
+    const { plan } = await scene.undo({ dryRun: true }, { request });
+    assert.equal(plan?.merge?.moved?.moves[0]?.position, 1);
+  });
 });
 
 describe("resetConsumer", () => {

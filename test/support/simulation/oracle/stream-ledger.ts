@@ -33,8 +33,6 @@ export interface Announcement {
   readonly admitsLostPublishes?: boolean;
   /** By consumer: how many messages it may receive again. */
   readonly maxRepeats: ReadonlyMap<string, number>;
-  /** By consumer: the first and last sequence that it skips, according to a command that exited with code 3. */
-  readonly reportedSkips?: ReadonlyMap<string, readonly [number, number]>;
 }
 
 export const idsOf = (view: StreamView | undefined): number[] => view?.messages.map(({ id }) => id) ?? [];
@@ -429,7 +427,7 @@ export class StreamLedger {
   }
 
   *#judgeConsumers(view: StreamView | undefined, announcement: Announcement): Generator<Finding> {
-    const { maxRepeats, removesMessages, reportedSkips } = announcement;
+    const { maxRepeats, removesMessages } = announcement;
     const returned = without(idsOf(view), idsOf(this.view));
     for (const [name, { backlog }] of Object.entries(view?.consumers ?? {})) {
       const earlierBacklog = this.view?.consumers[name]?.backlog ?? [];
@@ -437,14 +435,6 @@ export class StreamLedger {
       // A replacement returns to the backup's positions, so only what a backup saw waiting is owed then.
       const stillOwed = removesMessages ? earlierBacklog.filter((id) => awaited.has(id)) : earlierBacklog;
       for (const id of [...stillOwed, ...returned.filter((one) => awaited.has(one))]) setOf(this.#owed, name).add(id);
-      // Some servers cannot restore the position of an in-memory consumer.
-      const isInMemory = this.spec.consumers.some((consumer) => consumer.name === name && consumer.isInMemory);
-      const [first, last] = (isInMemory && reportedSkips?.get(name)) || [0, 0];
-      // An agent's next backup, which the oracle does not see, has the consumer beyond them.
-      for (const { id } of view?.messages.filter(({ sequence }) => sequence >= first && sequence <= last) ?? []) {
-        setOf(this.#owed, name).delete(id);
-        awaited.delete(id);
-      }
       // A repeat counts against the plan that has caused it, also if an accident has interrupted it since.
       const queued = setOf(this.#queuedRepeats, name);
       const added = without([...backlog, ...this.jobsOf(name).receivedDuringCommand], [...earlierBacklog, ...queued]);
