@@ -40,6 +40,12 @@ export async function siteOfServers(
   return { repository: await enterSite(untilMoved(whole.ofSite(site), onMoved), areMany), notices };
 }
 
+/** After the backup, by which the connected servers of a conflict can be described too. Throws the store's errors. */
+export const noticesAfterBackup = async (whole: Repository, notices: SiteNotices): Promise<SiteNotices> => ({
+  ...notices,
+  questions: await withContents(whole, notices.questions),
+});
+
 /** The sites of a restore or an undo. It says which they are. Throws what `chooseSites` throws. */
 export async function sitesOfRestore(
   { command, ...context }: Context & { readonly command: Command },

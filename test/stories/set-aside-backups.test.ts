@@ -93,9 +93,8 @@ it("ST-35: a conflict tells servers with the same name and address apart by thei
   await write(prod.url, later);
   await shared.backUp(prod);
   await prod.restart({ emptyDisk: true }, () => rename(oldDisk, prod.disk));
-  assert.match(await shared.backUp(prod), / claims n1$/);
-  assert.match(
-    await shared.ends(1, undefined, "status"),
-    /first set \(first seen .* UTC, with 5 messages in 1 stream .*second set \(back since .* UTC, with 20 messages/,
-  );
+  const bothSets =
+    /first set \(first seen .* UTC, with 5 messages in 1 stream .*second set \(back since .* UTC, with 20 messages/;
+  assert.match((await shared.json<"backup">(prod, "backup")).site_questions?.[0]?.text ?? "", bothSets);
+  assert.match(await shared.ends(1, undefined, "status"), bothSets);
 });

@@ -109,6 +109,21 @@ describe("an account that can no longer be reached", () => {
     );
   });
 
+  it("UA-5: is reported without an agent if it was removed from the file, until it is excluded", async () => {
+    await using scene = await startScene({ APP: "app", BILL: "bill" });
+    await write(scene.urlOf("bill"), ["invoice"]);
+    await scene.paste(0, "relight backup --account-context bill");
+    await scene.paste(0, "relight backup");
+    await scene.configure(["context: [app, bill]"]);
+    await scene.paste(0, "relight backup");
+    await scene.paste(0, "relight backup --context app");
+    await scene.configure(["context: app"]);
+    assert.match(await scene.paste(16, "relight backup"), /account BILL can no longer be reached/i);
+    await scene.status(1);
+    await scene.configure(["context: app", "exclude: ['BILL/*']"]);
+    await scene.status(0);
+  });
+
   it("RP-120: has its merged messages reported if the new account loses them before its next backup", async () => {
     await using scene = await startScene({ APP: "app" });
     await scene.paste(0, "relight backup");

@@ -55,6 +55,8 @@ export const nameOf = (key: unknown): string =>
 export class ConfigurationText {
   readonly path: string;
   readonly root: unknown;
+  /** Whether a value may come from the environment. */
+  readonly hasVariables: boolean;
   readonly #lines = new LineCounter();
   readonly #aliases = new Map<Alias, Node>();
   readonly #faults: Fault[] = [];
@@ -76,6 +78,7 @@ export class ConfigurationText {
   /** Throws CONFIGURATION_INVALID if the text is not YAML. */
   constructor(saved: string, path: string) {
     this.path = path;
+    this.hasVariables = /^[^#\n]*\$[{A-Za-z_]/m.test(saved);
     const text = hideBraces(saved.replace(/^\ufeff/, "").replace(/\r{1,2}\n|\r/g, "\n"));
     this.#lines.addNewLine(0);
     for (const { index } of text.matchAll(/\n/g)) this.#lines.addNewLine(index + 1);

@@ -39,6 +39,8 @@ export interface BackupSelection {
   readonly allowEmpty?: boolean | undefined;
   /** Set in the agent's runs, once it knows all its accounts. */
   readonly agent?: AgentScope | undefined;
+  /** Set if the run has all accounts of a configuration file: see `AgentScope.file`. */
+  readonly accountsFile?: string | undefined;
   /** For a safety backup: only these streams. The account is not listed, so no other stream counts as gone. */
   readonly listed?: readonly StreamInfo[] | undefined;
   /** Streams that are known from another source than the backups. They are requested by name if listing fails. */

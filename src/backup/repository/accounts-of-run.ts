@@ -4,7 +4,7 @@ import { serverTime } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
-import type { Context } from "../../system/context.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import type { BackupSelection } from "./account-streams.ts";
 import { type AccountsOfRun, type FailedAccount, nameAccounts, unreachableStreams } from "./named-accounts.ts";
 import { SiteAccounts, type SiteSource } from "./site-accounts.ts";
@@ -66,7 +66,13 @@ export async function accountsOfRun<RunOptions extends Options>(
       return failed.map(({ account: { account }, error }) => ({ account, error }));
     },
   };
-  return [sessionAccounts, resolvePatternAccounts(options, names)];
+  const { accountsFile: file, unreachable = [] } = options;
+  // An account that could not be connected to may be any of those with backups.
+  const agent =
+    file !== undefined && unreachable.length === 0
+      ? { accounts: accounts.map(({ account }) => account), nowMs: clockOf(options).now(), file }
+      : options.agent;
+  return [sessionAccounts, resolvePatternAccounts({ ...options, agent }, names)];
 }
 
 /**

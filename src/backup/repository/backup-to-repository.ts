@@ -66,7 +66,7 @@ export interface RepositoryBackupOptions extends Context, BackupSelection, Progr
   readonly tool: string;
   /** Stored in the snapshot, so that a later edit of the file does not change the verdicts of the past. */
   readonly fileTargets?: FileTargets | undefined;
-  /** Called before the snapshot is written, if the client has reconnected: its address may lead to another site then. */
+  /** Called before the snapshot is written, if a client has reconnected: its address may lead to another site then. */
   readonly confirmSite?: (() => Promise<void>) | undefined;
   /** Throw STREAM_NOT_FOUND and make no snapshot, if neither an account nor the repository has any of `streams`. */
   readonly refuseUnknown?: boolean | undefined;
@@ -126,9 +126,7 @@ export async function backupToRepository(
   // Also for a run without new messages: a substituted repository must not pass for a backup.
   await repository.keyRing.admitMessages();
   const [accounts, options] = await accountsOfRun(repository, source, rawOptions);
-  const { connection } = accounts;
-  const firstServer = connection?.info?.server_id;
-  const isSameServer = (): boolean => !connection?.info || connection.info.server_id === firstServer;
+  const isSameServer = watchReconnections(source);
   const overlaps = new OverlappingRuns(
     repository,
     () => Run.begin(repository, () => accounts.serverTime(), options.shard),
@@ -147,12 +145,19 @@ export async function backupToRepository(
   }
 }
 
+/** Returns whether every connection still leads to the server process that it has now. */
+function watchReconnections(source: AccountSource): () => boolean {
+  const connections = "survey" in source ? [source.system] : [source].flat().map(({ api }) => api.connection);
+  const firstServers = connections.map(({ info }) => info?.server_id);
+  return () => connections.every(({ info }, index) => !info || info.server_id === firstServers[index]);
+}
+
 interface ActiveRun {
   readonly accounts: AccountsOfRun;
   readonly run: Run;
   readonly overlaps: OverlappingRuns;
   readonly progress: ProgressNotes;
-  /** False once the client has reconnected to another server. */
+  /** False once a client has reconnected to another server. */
   readonly isSameServer: () => boolean;
 }
 
@@ -205,7 +210,7 @@ async function storeAndCommit(
   // A safety backup keeps the logins of the regular ones.
   const reached = new Map([...visited.reached].map(([account, used]) => [account, isForRestore(options) ? [] : used]));
   const entries = buildSnapshotEntries(lastEntries, results, missing, started);
-  const streams = withLogins(entries, run.known.values(), { reached, isAgent: options.agent !== undefined });
+  const streams = withLogins(entries, run.known.values(), { reached, agent: options.agent });
   const { blocked, restoring } = splitBlockedStreams(visited, restores);
   const raftGroups = visited.done.flatMap((account) => account.raftGroups).slice(0, maxRaftGroups);
   const coveredAccounts = fullyCoveredAccounts(visited, streams, { shard: run.shard, isSite: Boolean(siteRecord) });

@@ -104,7 +104,7 @@ export function registerRepositoryBackup(parent: Command): void {
       if (!flags.follow) throw new RelightError("USAGE", `${Flag.snapshotEvery} requires ${Flag.follow}`);
       if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", `${Flag.snapshotEvery} must be at least 1s`);
     };
-    const { exclude, allowEmpty, expectPurges, expectDeletions, shard, fileTargets } = flags;
+    const { exclude, allowEmpty, expectPurges, expectDeletions, shard, fileTargets, accountsFile } = flags;
     const selection = {
       streams: streams.length > 0 ? streams : undefined,
       exclude,
@@ -113,6 +113,7 @@ export function registerRepositoryBackup(parent: Command): void {
       expectDeletions,
       shard,
       fileTargets,
+      accountsFile,
     };
     if (flags.follow) await performCommand(command, { validate, ...following(selection, flags) });
     else if (flags.dryRun) await performCommand(command, { validate, ...planning(selection, flags) });
@@ -122,7 +123,7 @@ export function registerRepositoryBackup(parent: Command): void {
 
 type Selection = Pick<
   RepositoryBackupOptions,
-  "streams" | "exclude" | "allowEmpty" | "expectPurges" | "expectDeletions" | "shard" | "fileTargets"
+  "streams" | "exclude" | "allowEmpty" | "expectPurges" | "expectDeletions" | "shard" | "fileTargets" | "accountsFile"
 >;
 
 const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownBackup, NamedResult> => ({
@@ -135,10 +136,10 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
         import("../open-session.ts"),
       ]);
     const whole = await openWhole(flags, { meanwhile: load, isForBackups: true });
-    const [{ siteOfServers, confirmSite }, { backupToRepository }] = await load();
+    const [{ siteOfServers, confirmSite, noticesAfterBackup }, { backupToRepository }] = await load();
     const began = clock.monotonic();
     const { source, unreachable, shown } = await openAccounts(context);
-    const { repository, notices } = await siteOfServers(context, whole, source, flags);
+    const { repository, notices: earlierNotices } = await siteOfServers(context, whole, source, flags);
     const progress = context.showProgress();
     const backup = await backupToRepository(repository, source, {
       ...selection,
@@ -161,7 +162,9 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
     await warnOfSlips(flags, backup);
     await warnOfExpiry(whole.store);
     const seconds = (clock.monotonic() - began) / 1_000;
-    return { backup, site: repository.site.name, notices, accounts: shown, seconds, isRepack: flags.repack };
+    const notices = await noticesAfterBackup(whole, earlierNotices);
+    const site = repository.site.name;
+    return { backup, site, notices, accounts: shown, seconds, isRepack: flags.repack };
   },
   exitCode: ({
     backup: { results, failedAccounts, snapshot, blocked, losses, repack },

@@ -25,6 +25,8 @@ import { serverOfSystemContext } from "./system-context-server.ts";
 export interface ConfiguredConnection extends Pick<ConnectionChoice, "isOwnServer" | "usesAllAccounts"> {
   /** What the command takes from the configuration, for the operator. */
   readonly labels: readonly string[];
+  /** The command uses all accounts of the file, and no flag or variable adds or changes one. */
+  readonly isOnlyFromFile: boolean;
 }
 
 /**
@@ -52,10 +54,15 @@ export async function takeConnection(
   const choice = chooseConnection(request, withContextUrls(connections, request));
   if (choice === undefined) return undefined;
   const accounts = choice.selectsByStream ? [await chooseAccount(command, choice.accounts)] : choice.accounts;
+  const { server, context, jsDomain, jsApiPrefix } = { ...request.variables, ...request.flags };
+  const { accountContext, accountCreds } = accountFlags(command);
+  const isChanged = [server, context, jsDomain, jsApiPrefix, accountContext, accountCreds].some(
+    (flag) => flag && flag.length > 0,
+  );
   applyChoice(command, choice, accounts);
   const { label, isOwnServer, usesAllAccounts } = choice;
   const labels = label === "accounts" ? accounts.map((account) => account.label) : [label ?? []].flat();
-  return { labels, isOwnServer, usesAllAccounts };
+  return { labels, isOwnServer, usesAllAccounts, isOnlyFromFile: usesAllAccounts && !isChanged };
 }
 
 /** Whether flags or variables say where to connect. A missing or invalid configuration must not block such a command. */

@@ -42,6 +42,8 @@ export interface RepositoryFlags extends StoreSettings, SiteChoiceFlags {
   readonly passwordCommand?: string | undefined;
   readonly identity?: readonly string[] | undefined;
   readonly fileTargets?: FileTargets | undefined;
+  /** Identifies the configuration file, if a backup has all of its accounts. */
+  readonly accountsFile?: string | undefined;
   /** The agent's file gives a key, also if another one takes its place. */
   readonly hasConfiguredKey?: boolean | undefined;
   /** Bytes per second. */

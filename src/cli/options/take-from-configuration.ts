@@ -1,4 +1,5 @@
 import { statSync } from "node:fs";
+import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
@@ -23,6 +24,7 @@ import { ignoring, isRelightError } from "../../errors.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import { namesKey } from "../../repository/not-encrypted.ts";
+import { shortHash } from "../../system/process-mark.ts";
 import { commandPath } from "../command-path.ts";
 import { warnOnce } from "../output/print-text.ts";
 import type { UsedSettings } from "../output/settings-line.ts";
@@ -111,6 +113,10 @@ export async function takeFromConfiguration(
     if (isOwnRepository && selectsBackups) takeChoice(command, await file(), connection.usesAllAccounts);
     if (isOwnRepository && /^(?:backup|check)$/.test(name) && command.getOptionValueSource("auditEvents") !== "cli") {
       command.setOptionValueWithSource("auditEvents", readChoice(await file()).audit_events, "config");
+    }
+    // With variables, several jobs may share one file and back up different accounts.
+    if (name === "backup" && isOwnRepository && connection.isOnlyFromFile && !(await file()).hasVariables) {
+      setConfigured(command, { accountsFile: shortHash(`${hostname()} ${resolve(path)}`) });
     }
     if (name === "backup" && command.getOptionValue("parallel") === undefined) {
       setConfigured(command, { parallel: readBackupParallel(await file()) });

@@ -43,7 +43,7 @@ describe("an unreachable account", () => {
 });
 
 it("a manual backup leaves the agent responsible for an account, unless the agent has given it up", () => {
-  const next = (last: StreamEntry) => withLogins([last], [last], { reached, isAgent: false });
+  const next = (last: StreamEntry) => withLogins([last], [last], { reached });
   const logins = ["old", "agent"];
   assert.deepEqual(next(entry("SHOP", { logins })), [entry("SHOP", { logins: ["shop", "agent"] })]);
   assert.deepEqual(next(entry("SHOP", { logins, unreachable: { cause: "unconfigured" } })), [

@@ -9,10 +9,12 @@ type AccountEntry = Pick<StreamEntry, "account" | "takenAt" | "logins" | "unreac
 /** The accounts that a run has connected to, each with the `logins` of its session. */
 export type ReachedAccounts = ReadonlyMap<string, readonly string[]>;
 
-/** Set in the agent's runs. `accounts`: all that it is configured for, also those that the run leaves out. */
+/** Set in the runs of the agent, or of a configuration file. `accounts`: all that it has, also those that the run leaves out. */
 export interface AgentScope {
   readonly accounts: readonly string[];
   readonly nowMs: number;
+  /** Identifies the file of a `relight backup`. Unlike an agent, it answers only for the accounts that it has backed up. */
+  readonly file?: string | undefined;
 }
 
 /** The RPO of backups that no agent makes. Most of them run every day. */
@@ -20,6 +22,10 @@ export const usualLossMs = 25 * hourMs;
 
 /** Among `logins`, it says that an agent was responsible for the account. */
 const agentLogin = "agent";
+const fileLoginPrefix = "file ";
+
+const ownerLogin = ({ file }: AgentScope): string => (file === undefined ? agentLogin : fileLoginPrefix + file);
+const isOwnerLogin = (login: string): boolean => login === agentLogin || login.startsWith(fileLoginPrefix);
 
 /** Servers before 2.10 do not report the account. */
 const isUnnamed = (identity: string): boolean => splitIdentity(identity).account === "";
@@ -45,7 +51,8 @@ export function findUnreachableAccounts(
     if (successor !== undefined) return { cause: "redirected", successor };
     if (!agent) return undefined;
     const hasRecentBackup = ofAccount.some(({ takenAt }) => agent.nowMs - Date.parse(takenAt) <= usualLossMs);
-    if (hasRecentBackup && !logins.has(agentLogin)) return undefined;
+    const isResponsible = logins.has(ownerLogin(agent)) || (!hasRecentBackup && agent.file === undefined);
+    if (!isResponsible) return undefined;
     const known = ofAccount.find(({ unreachable }) => unreachable)?.unreachable;
     return known ?? { cause: "unconfigured", successor: newAccounts.length === 1 ? newAccounts[0] : undefined };
   };
@@ -61,17 +68,18 @@ export function findUnreachableAccounts(
 export function withLogins(
   entries: readonly StreamEntry[],
   previous: Iterable<StreamEntry>,
-  { reached, isAgent }: { readonly reached: ReachedAccounts; readonly isAgent: boolean },
+  { reached, agent }: { readonly reached: ReachedAccounts; readonly agent?: AgentScope | undefined },
 ): readonly StreamEntry[] {
   const previousByAccount = Map.groupBy(previous, ({ account }) => account);
   const loginsOf = (account: string): readonly string[] => {
     const before = previousByAccount.get(account) ?? [];
     const known = before.find(({ logins }) => logins)?.logins ?? [];
-    // A manual backup leaves the agent responsible, unless the agent has given the account up.
-    const wasOfAgent = known.includes(agentLogin) && !before.some(({ unreachable }) => unreachable);
+    // A manual backup leaves the agent or the file responsible, unless that has given the account up.
+    const owner = before.some(({ unreachable }) => unreachable) ? undefined : known.find(isOwnerLogin);
+    const nextOwner = agent && (owner !== agentLogin || agent.file === undefined) ? ownerLogin(agent) : owner;
     const used = reached.get(account) ?? [];
-    const logins = used.length > 0 ? used : known.filter((login) => login !== agentLogin);
-    return isAgent || wasOfAgent ? [...logins, agentLogin] : logins;
+    const logins = used.length > 0 ? used : known.filter((login) => !isOwnerLogin(login));
+    return nextOwner === undefined ? logins : [...logins, nextOwner];
   };
   const loginsByAccount = new Map([...reached.keys()].map((account) => [account, loginsOf(account)]));
   return entries.map((entry) => {
@@ -109,7 +117,7 @@ export function successorOf(
 export function unreachableText(account: string, { cause, successor }: UnreachableAccount): string {
   const reasons: Readonly<Record<UnreachableAccount["cause"], string>> = {
     redirected: `its credentials now lead to account ${successor}`,
-    unconfigured: "the agent has no credentials for it",
+    unconfigured: "the configuration has no credentials for it",
     removed: "the servers no longer have it",
   };
   return `account ${account} can no longer be reached: ${reasons[cause]}`;

@@ -41,7 +41,7 @@ export interface StreamEntry {
 
 export interface UnreachableAccount {
   /**
-   * `redirected`: its login leads to another account. `unconfigured`: the agent has no login for it, and nobody else
+   * `redirected`: its login leads to another account. `unconfigured`: the configuration has no login for it, and nobody else
    * backs it up. `removed`: the system account no longer sees it.
    */
   readonly cause: "redirected" | "unconfigured" | "removed";
