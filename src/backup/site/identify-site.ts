@@ -28,6 +28,7 @@ import { LiveSite, type SiteServers } from "./live-site.ts";
 import { SiteMatcher, sharesMessages } from "./match-site.ts";
 import { type Placement, placeServers, type Search } from "./place-servers.ts";
 import { hasOtherServers, withStay } from "./stays.ts";
+import { refuseStrayAccounts } from "./stray-accounts.ts";
 import { takeServers } from "./take-servers.ts";
 
 export interface SiteRequest {
@@ -77,13 +78,19 @@ export async function identifySite(
   const identification = withSites(repository, async (sites) => {
     const matcher = new SiteMatcher(context, repository, live);
     const search = { repository, sites, servers, matcher, name, preferred, purpose };
-    try {
-      return await applyPlacement(search, await placeServers(search), request);
-    } catch (error) {
+    let wrongName: string | undefined;
+    const placement = await placeServers(search).catch((error: unknown) => {
       if (purpose !== "agent" || !isRelightError(error, "SITE_MISMATCH")) throw error;
       // An agent must keep backing up, so it retries without the configured name and records that name as a question.
-      return await applyPlacement(search, await placeServers({ ...search, name: undefined }), request, name);
+      wrongName = name;
+      return placeServers({ ...search, name: undefined });
+    });
+    // This comes before the note, which would make every connected server a part of the site.
+    if (Array.isArray(source) && placement.assigned && purpose !== "restore") {
+      const { site } = placement.assigned;
+      await refuseStrayAccounts(context, repository, source, { site, isNamed: name === site.name });
     }
+    return await applyPlacement(search, placement, request, wrongName);
   });
   return await unlessCancelled(context, identification);
 }

@@ -5,6 +5,7 @@ import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { withIdentities } from "../../agent/named-targets.ts";
 import { receiverChecks, type Tried } from "../../agent/try-receivers.ts";
 import { recordedAuditChecks } from "../../agent/try-settings.ts";
+import { refuseSeveralSites } from "../../backup/site/stray-accounts.ts";
 import { ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
@@ -49,6 +50,7 @@ export async function tryServer(context: Context, settings: AgentSettings): Prom
   }
   if (settings.accounts.length > 1 && !settings.site?.allAccounts) refuseAmongSeveral(checks);
   if (failed) throw failed.error;
+  if (!settings.site?.allAccounts) refuseSeveralSites(open.sessions.map(({ session }) => session));
   const notes = recordedAuditChecks(checks, settings).map(({ name, text, warning }) => {
     return { what: name, text: open.site?.names.inText(text) ?? text, warning, error: undefined };
   });
