@@ -8,6 +8,7 @@ import { startHooks } from "../../test/support/hook-server.ts";
 import { pasteIntoShell, runRelight } from "../../test/support/relight-process.ts";
 import { addStream } from "../../test/support/site/fill-site.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
+import { type Place, SharedRepository, write } from "../../test/support/sites.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { widens } from "../../test/support/tested-versions.ts";
@@ -55,6 +56,25 @@ describe("relight setup", () => {
     assert.match(await setUp("other", "--retention", "30d"), /--retention replaces the recorded policy/);
     const { daily, perStream } = await policyIn("other/relight.yaml");
     assert.deepEqual([daily, perStream], [30, recorded.perStream]);
+  });
+
+  it("backs up no servers that replace lost ones, until they are restored", async () => {
+    await using shared = await SharedRepository.start();
+    const [old, other] = [await shared.place("n1"), await shared.place("n2")];
+    await write(old.url, ["order"]);
+    await shared.backUp(old);
+    await old.restart({ emptyDisk: true });
+    await write(old.url, [], "ORDERS");
+    const setUp = (code: number, place: Place, host: string): Promise<string> =>
+      shared.ends(code, place, `setup --yes --agent-config ${join(shared.directory, host, "relight.yaml")}`);
+
+    assert.match(await setUp(1, other, "elsewhere"), /has backups of site n1 that server n2 .* no backup was made/);
+    assert.match(await setUp(16, old, "replacement"), /lack backed-up data of .*ORDERS, so no backup was made/);
+    assert.deepEqual(await shared.stored("n1"), ["order"]);
+    assert.equal((await shared.sitesOfSnapshots()).length, 1);
+
+    await shared.ends(0, old, "restore latest --if-exists merge --yes");
+    await setUp(0, old, "replacement");
   });
 
   it("leads to a proven backup and a test alarm, and then commands need no flags", async () => {

@@ -27,6 +27,7 @@ import { printSiteNotices } from "../output/site-notices.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { tool } from "../version.ts";
 import { isCluster } from "./offer-system.ts";
+import { refuseUnrestoredServers } from "./refuse-unrestored-servers.ts";
 
 export interface SetupContext extends CommandContext<Tried> {
   /** Called if the drill has passed, but has left out some streams. */
@@ -105,14 +106,16 @@ async function backUp(
         use(await logIn({ signal }, { settings: userOf(one).settings() })),
       );
   const whole = await agentHost.openRepository(settings.repository);
-  const { repository, notices } = await siteOfServers({ signal }, whole, sessions, { site: settings.siteName });
+  const { siteName, file, targets } = settings;
+  const { exclude, expectPurges, expectDeletions } = targets;
+  const selection = { allowEmpty: true, streams: targets.streams ?? undefined, exclude, expectPurges, expectDeletions };
+  await refuseUnrestoredServers(whole, sessions, { ...selection, signal, siteName, file });
+  const { repository, notices } = await siteOfServers({ signal }, whole, sessions, { site: siteName });
   printSiteNotices(notices);
   const { results, losses, failedAccounts } = await backupToRepository(repository, sessions, {
+    ...selection,
     tool,
     signal,
-    allowEmpty: true,
-    streams: settings.targets.streams ?? undefined,
-    exclude: settings.targets.exclude,
     parallel: settings.backupParallel,
     onRead: (done, total) => context.showProgress().update({ label: "streams", phase: "reading", done, total }),
   });

@@ -2,6 +2,7 @@ import { dirname, join } from "node:path";
 import { type AgentSettings, loadSettings } from "../../agent/configuration/settings.ts";
 import { identifyConfigured } from "../../agent/configured-site.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
+import { newSiteOf } from "../../backup/site/first-backup.ts";
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
@@ -111,7 +112,9 @@ async function hasHadAgent(settings: AgentSettings): Promise<boolean> {
  */
 async function siteNameFor(context: SetupContext, settings: AgentSettings): Promise<string | undefined> {
   const repository = await agentHost.openRepository(settings.repository);
-  const { site, sites } = await identifyConfigured(context, repository, settings, { dryRun: true });
+  const found = await identifyConfigured(context, repository, settings, { dryRun: true });
+  if ((await newSiteOf(repository, found))?.formerSite !== undefined) return undefined;
+  const { site, sites } = found;
   return doubtAbout(sites, site) || (!site.isNamed && site.restoredFrom && !(await hasBackups(repository, site)))
     ? undefined
     : site.name;
