@@ -16,7 +16,6 @@ export interface FakeStream {
 }
 
 const zeroTime = "0001-01-01T00:00:00Z";
-const now = (): string => new Date().toISOString();
 export const apiFailure = (code: number, errCode: number) => ({
   error: { code, err_code: errCode, description: "refused" },
 });
@@ -29,6 +28,7 @@ export class ReadableServer {
   readonly streams = new Map<string, FakeStream>();
   readonly info = { server_id: "first", server_name: "n1", version: "2.14.0", jetstream: true, cluster: "" };
   readonly session: Session;
+  clockLagMs = 0;
   /** Called before each request, without the API prefix. A result replaces the response. */
   onRequest: (subject: string) => unknown = () => undefined;
 
@@ -54,6 +54,10 @@ export class ReadableServer {
     };
   }
 
+  now(): string {
+    return new Date(Date.now() - this.clockLagMs).toISOString();
+  }
+
   stream(name: string): FakeStream {
     return this.streams.get(name)!;
   }
@@ -71,7 +75,7 @@ export class ReadableServer {
     } as StreamConfig;
     this.streams.set(name, {
       config,
-      created: now(),
+      created: this.now(),
       raftGroup: crypto.randomUUID(),
       messages: [],
       lastSequence: 0,
@@ -82,7 +86,7 @@ export class ReadableServer {
 
   publish(name: string, count: number, payload = "payload"): void {
     const stream = this.stream(name);
-    stream.lastTime = now();
+    stream.lastTime = this.now();
     for (let index = 0; index < count; index++)
       stream.messages.push({ seq: ++stream.lastSequence, time: stream.lastTime, subject: name, data: btoa(payload) });
   }
@@ -98,6 +102,10 @@ export class ReadableServer {
   streamInfo(name: string): StreamInfo {
     const { config, created, raftGroup, messages, lastSequence, lastTime } = this.stream(name);
     const overhead = config.storage === "memory" ? 16 : 30;
+    const sequences = new Set(messages.map(({ seq }) => seq));
+    const deleted: number[] = [];
+    for (let seq = messages[0]?.seq ?? lastSequence + 1; seq <= lastSequence; seq++)
+      if (!sequences.has(seq)) deleted.push(seq);
     const state = {
       messages: messages.length,
       bytes: messages.reduce((sum, { subject, data }) => sum + overhead + subject.length + atob(data).length, 0),
@@ -106,9 +114,10 @@ export class ReadableServer {
       last_seq: lastSequence,
       last_ts: lastTime,
       consumer_count: 1,
+      ...(deleted.length > 0 && { num_deleted: deleted.length, deleted }),
     };
     const cluster = this.info.cluster && { cluster: { name: this.info.cluster, leader: "n1", raft_group: raftGroup } };
-    return { config, created, state, ts: now(), ...cluster } as StreamInfo;
+    return { config, created, state, ts: this.now(), ...cluster } as StreamInfo;
   }
 
   #respond(subject: string, query: { readonly seq: number; readonly next_by_subj?: string }): unknown {

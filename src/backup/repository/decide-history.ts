@@ -34,7 +34,7 @@ export interface History {
   readonly difference?: Difference | undefined;
   /** Set if the last backup is kept until it is released. */
   readonly pinned?: Pin | undefined;
-  /** Set if an earlier backup is pinned instead, because a mass deletion began before the last one. */
+  /** Set if another backup is pinned instead: the one before a mass deletion began, or a later one that is unreadable. */
   readonly start?: KeyFindings["start"];
   /** The stream was deleted as expected and created again, so the new backup inherits nothing. */
   readonly isExpectedDeletion?: true | undefined;

@@ -19,6 +19,8 @@ export interface StreamInspection extends ComparedStream, Omit<Positions, "readA
   readonly lastEntry: StreamEntry | undefined;
   /** The record of that entry, unless it is damaged. */
   readonly intact: IntactRecord | undefined;
+  /** The entry of a later backup whose record cannot be read, so that `lastEntry` stands in for it. */
+  readonly unreadable?: StreamEntry | undefined;
   /** Set if the server has lost data that a continuous backup (`--follow`) stored after that entry. */
   readonly loss: FollowedLoss | undefined;
   /** The last backup was suspicious, so all of its messages were compared with the server. */
@@ -62,6 +64,7 @@ export function unchangedEntry(
   const { lastEntry, intact, checked, ahead, expired, restores } = inspection;
   if (!lastEntry || !intact?.isWhole || !inspection.isUnchanged) return undefined;
   const { record } = intact;
+  if (inspection.unreadable && inspection.unreadable.lastSequence > record.through) return undefined;
   // "unread": no comparison was due. A comparison that had to replace segments returns a different record.
   const needsNoRepair = checked?.kind === "unread" || (checked?.kind === "confirmed" && checked.record === record);
   if (!needsNoRepair) return undefined;

@@ -35,6 +35,7 @@ import { sizeDisagrees } from "./disagreement.ts";
 import { expiredHistories } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
 import type { Baseline } from "./followed-losses.ts";
+import { withLossAfterUnreadable } from "./loss-after-unreadable.ts";
 import { mergeSegments } from "./merge-segments.ts";
 import { missedRanges } from "./missed-messages.ts";
 import { fitsStream, type Positions, readPositions, validatePositions } from "./read-positions.ts";
@@ -145,6 +146,7 @@ async function inspectStream(
   const arePinsSpent = last && context.run.hasPerStreamRetention && hasSpentPins(last, context.started);
   return {
     ...current,
+    unreadable: lastEntry === baseline?.entry ? undefined : baseline?.entry,
     isInDoubt,
     checked,
     reusable,
@@ -218,6 +220,10 @@ async function readChanges(
     const current = { ...stored, expired, checked, keys, isContinued, followedLoss: inspection.loss?.lost };
     history = await classifyHistory(context, last, current, untruncated);
     if (!history) return undefined;
+    const { unreadable, restores } = inspection;
+    // A restore may have given the sequences to other messages.
+    if (unreadable && restores.length === 0)
+      history = await withLossAfterUnreadable(context, history, { unreadable, earlier: last.record }, stored);
     if (history.difference) await ifWritable(markDifference(context.repository, history.difference));
     const found = await findRemovals(context, inspection, { stream: current, checked, followed });
     purges = await checkPurges(context, { last, history, stored, hasDiverged, counted: found.purges });
