@@ -12,8 +12,10 @@ import type { Release } from "../../repository/snapshots/releases.ts";
 import { asPresent, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type EarlierStream, packsToPin, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import { lastLevelOf, nextLevel } from "../loss/key-level.ts";
 import { laterIn, lossBetween } from "../loss/loss-between.ts";
 import { lostAtRestart } from "../loss/lost-at-restart.ts";
+import { deletionsAfter } from "../loss/stream-change.ts";
 import type { Loss } from "./find-loss.ts";
 
 /** A backup that no later run has built on. */
@@ -228,7 +230,13 @@ async function pinIfLost(
   }
 
   const kind = await findLossAfter(backup, next, facts);
-  if (!kind) return undefined;
+  if (!kind) {
+    const deletion = findMassDeletion(backup, next, facts);
+    if (!deletion) return undefined;
+    const pin = { ...place, isContinued: true, reason: lossTexts["messages-lost"], deletion };
+    Object.assign(listed, { pin, takenAt, isOpen: true });
+    return "messages-lost";
+  }
   const isRestart = lostAtRestart(record, { kind, serverId: next.record.serverId, now: facts.now }) !== undefined;
   const pin: EarlierStream = isRestart
     ? { ...place, isContinued: false, reason: "a server restart emptied the stream", isRestart }
@@ -274,6 +282,22 @@ async function findLossAfter(
   );
   const isExpected = kind === "messages-lost" ? expectsPurges : kind === "created-anew" && wasDeletedAsExpected;
   return isExpected ? undefined : kind;
+}
+
+/** A mass deletion of keys that the later run has not seen, because its base lacked them. */
+function findMassDeletion(
+  earlier: ConcurrentBackup,
+  { record: later, takenAt: at }: Listed,
+  { restores, expectsPurges }: JoinFacts,
+): EarlierStream["deletion"] {
+  const level = later?.keyLevel;
+  if (!later || !level || level.fall?.isReported || expectsPurges) return undefined;
+  // An undo deletes keys too.
+  if (restores.some((restore) => restore.at > earlier.entry.takenAt)) return undefined;
+  const deletions = deletionsAfter(later.segments, later.live, earlier.record.through);
+  const count = { ...level, markers: { all: level.markers, fresh: deletions }, deletions, at };
+  const { deletion } = nextLevel(lastLevelOf(earlier), count);
+  return deletion && !deletion.isReported ? { keys: deletion.deleted, upTo: level.through } : undefined;
 }
 
 /** Whether two runs have blamed one loss on different backups, because one of them did not know the later backup. */
