@@ -8,6 +8,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { marked as endMarkCount, hashMessage, type KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
+import { slicesOf } from "../../repository/snapshots/segment-outline.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
 import { hasResetCreation, hasSameCreation, mayHaveResetCreation } from "../loss/creation-time.ts";
@@ -74,6 +75,18 @@ function maxMessageTimeNs({ state }: StreamRecord, time: string): bigint {
   return BigInt(maxMs + 1) * 1_000_000n;
 }
 
+/**
+ * When a backup was made, for a comparison with the times of messages. The server's own time counts if its clock is
+ * behind, unless the backup has later messages: the clock was then set back, or a restore has brought them.
+ */
+function backupTimeOf({ takenAt, serverTime, state, segments }: StreamRecord): string {
+  const serverMs = Date.parse(serverTime ?? "");
+  if (!(serverMs < Date.parse(takenAt))) return takenAt;
+  const hasLaterMessages =
+    Date.parse(state.first_ts) > serverMs || segments.flatMap(slicesOf).some(({ time }) => time > serverMs);
+  return hasLaterMessages ? takenAt : (serverTime as string);
+}
+
 /** Compares what arrives from the server with the end of the last backup. */
 export class ContinuityCheck {
   readonly #backup: StreamRecord;
@@ -100,7 +113,7 @@ export class ContinuityCheck {
     this.#marks = new Map(backup.marks.map(({ sequence, mark }) => [sequence, mark]));
     this.#lastSequenceToCheck = Math.max(backup.through, ...this.#marks.keys());
     this.#hash = hash;
-    this.#backupTimeNs = maxMessageTimeNs(backup, backup.takenAt);
+    this.#backupTimeNs = maxMessageTimeNs(backup, backupTimeOf(backup));
     this.#lastMessageNs = maxMessageTimeNs(backup, backup.state.last_ts);
   }
 
