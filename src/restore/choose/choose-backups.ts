@@ -40,6 +40,7 @@ import { chooseConsumer } from "./choose-consumer.ts";
 import { chooseMissed } from "./choose-missed.ts";
 import { chooseRevision } from "./choose-revision.ts";
 import { combineIncident } from "./combine-accidents.ts";
+import { isAccountEmptied } from "./emptied-account.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 import { isBackupDamaged } from "./is-backup-damaged.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
@@ -247,7 +248,8 @@ async function isEmptied(repository: Repository, request: BackupRequest): Promis
   const allEntries = [...states.map(({ entry }) => entry), ...expired];
   const accountEntries = allEntries.filter((entry) => entry.account === account);
   const relevant = accountEntries.length > 0 ? accountEntries : allEntries;
-  return relevant.every(wasMissing);
+  const shardCount = (await repository.snapshots({ newest: true })).at(-1)?.shard?.count;
+  return isAccountEmptied(relevant, shardCount);
 }
 
 const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>
