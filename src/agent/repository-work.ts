@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { coveredAccounts, storedAccounts } from "../maintenance/overview/site-facts.ts";
+import { droppedStreams } from "../maintenance/overview/uncovered-streams.ts";
 import { recordPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { describeUnmatchedPatterns, unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
 import type { Targets } from "../repository/reports/targets.ts";
@@ -80,13 +81,14 @@ export class RepositoryWork {
     const all = new Set(
       allAccounts ? [...(site ? coveredAccounts(site, named) : []), ...storedAccounts(site, streams)] : [],
     );
-    const targets: Targets = {
+    const configured: Targets = {
       ...named,
       allAccounts,
       provenWithinMs,
       shards: settings.shard?.count,
       accounts: allAccounts ? [...all].sort().map((name) => ({ label: name, name })) : accounts,
     };
+    const targets = { ...configured, dropped: droppedStreams(view.facts, configured) };
     if (isDeepStrictEqual(view.facts.newest.targets?.content, JSON.parse(JSON.stringify(targets)))) return;
     await this.#jobs.record("RPO and RTO settings", async () => {
       await reportOf(repository, "targets", targets);

@@ -91,7 +91,8 @@ function subjectFinder(facts: RepositoryFacts, overview: RepositoryOverview): (a
   const entries = new Map(streams.map((entry) => [keyOf(entry), entry]));
   const unsaved = newest["new-streams"]?.content.streams.filter((one) => !one.isDeleted && !entries.has(keyOf(one)));
   const named = [...streams, ...(unsaved ?? [])];
-  const excluded = new Set(outsideTargets(named, newest.targets?.content).map(keyOf));
+  const dropped = new Set(newest.targets?.content.dropped);
+  const excluded = new Set(outsideTargets(named, newest.targets?.content).map(keyOf)).difference(dropped);
   const subjects = named.flatMap(({ account, stream }): Subject | [] => {
     const key = keyOf({ account, stream });
     const [row, entry] = [rows.get(key), entries.get(key)];

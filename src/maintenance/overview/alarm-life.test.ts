@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../test/support/kernel-samples.ts";
 import { ago, backedUp, minute, now, sketchFacts, targets } from "../../../test/support/sketch-overview.ts";
+import type { Targets } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { LossKind } from "../../repository/snapshots/loss-record.ts";
 import { shardOf } from "../../repository/snapshots/shard.ts";
@@ -13,6 +14,7 @@ import type { RepositoryFacts } from "./facts.ts";
 import { overviewOf } from "./overview.ts";
 import { type SiteFault, wholeSite } from "./site-facts.ts";
 import { readStoredAlarms, storedAlarms } from "./stored-alarms.ts";
+import { droppedStreams } from "./uncovered-streams.ts";
 
 /** One round of an agent that has just taken over, and so knows only the stored alarms. */
 function round(open: readonly RaisedAlarm[], known: RepositoryFacts, at = now): AlarmChanges {
@@ -40,6 +42,20 @@ const late = sketchFacts([orders, logs], { unexpected: [failure("ORDERS", "permi
 const well = sketchFacts([backedUp("ORDERS"), logs]);
 
 describe("the life of an alarm", () => {
+  it("goes on after a takeover by an agent whose `include` is narrower, until the stream is excluded", () => {
+    const takeOver = (facts: RepositoryFacts, own: Partial<Targets>): RepositoryFacts =>
+      sketchFacts(facts.streams, {}, { ...own, dropped: droppedStreams(facts, { ...targets, ...own }) });
+    const lost = sketchFacts([backedUp("ORDERS", ago(30), { vanishedAt: ago(5) }), backedUp("OLD", ago(19)), logs]);
+    const narrower = takeOver(lost, { streams: ["LOGS"] });
+    const later = takeOver(
+      { ...narrower, streams: lost.streams.with(1, backedUp("OLD", ago(21))) },
+      { streams: ["L*"] },
+    );
+    const [began = "", ...rest] = newsOf(lost, narrower, later, takeOver(later, { exclude: ["O*"] }));
+    const overdue = "stream-not-backed-up APP/OLD";
+    assert.deepEqual(rest, ["", `+${overdue}`, `-${overdue}, -${began.slice(1)}`]);
+  });
+
   it("dates a backlog anew if it follows a release between two rounds", () => {
     const withBacklog = (seenAt: string): RepositoryFacts => {
       const range = { consumer: "ship", count: 1, first: 1, last: 1, limits: ["max_age"], backupAt: ago(20), seenAt };

@@ -23,7 +23,7 @@ import { sharedAlarms } from "./shared-alarms.ts";
 import { redirectedAlarms, siteAlarms, siteFaults } from "./site-alarms.ts";
 import { causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
 import { accountAlarms, neverBackedUp } from "./target-alarms.ts";
-import { uncoveredAlarms } from "./uncovered-streams.ts";
+import { droppedAlarms, uncoveredAlarms } from "./uncovered-streams.ts";
 import { unfinishedAlarms } from "./unfinished-alarms.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
 
@@ -119,6 +119,7 @@ function findAlarms(
       .filter(({ account, stream }) => !shared.streams.has(`${account}/${stream}`) && !unread.has(account ?? ""))
       .filter(({ id, account }) => told.has(id) || !late.has(account)),
     ...uncoveredAlarms(facts, now),
+    ...droppedAlarms(facts, now),
     ...upkeepAlarms(facts, overview),
     ...replicaAlarms(facts),
     ...unfinishedAlarms(facts),

@@ -4,15 +4,19 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { newestTime } from "../../time/newest-time.ts";
-import type { RepositoryFacts } from "./facts.ts";
+import { copyReport, type RepositoryFacts } from "./facts.ts";
 
 /** The facts, with targets for a repository that no agent works on. Pure. */
 export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
   const { streams, newest } = facts;
   if (newest.targets || streams.length === 0) return facts;
   const at = newestTime(streams.map(({ takenAt }) => takenAt));
-  // A script that copies to a typed destination leaves no report, so its copy would look overdue.
-  const content = targetsWithoutAgent(withoutUnnamedDuplicates(streams), { ...facts.fileTargets, copies: [] });
+  const copies = (facts.fileTargets?.copies ?? [])
+    // A host with read-only access leaves no report, so its copy would look overdue.
+    .filter((copy) => copyReport(newest, copy).doneAt !== null)
+    // The file's schedule is that of an agent.
+    .map((copy) => ({ ...copy, withinMs: copy.withinMs && Math.max(copy.withinMs, usualLossMs) }));
+  const content = targetsWithoutAgent(withoutUnnamedDuplicates(streams), { ...facts.fileTargets, copies });
   return { ...facts, newest: { ...newest, targets: { at, content } } };
 }
 

@@ -1,6 +1,8 @@
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { lossStatusFinder, presentStreams } from "../../repository/losses/loss-status.ts";
 import { coverage, streamMatcher } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { wildcardMatcher } from "../../text/wildcard.ts";
 import type { NewStream } from "./deleted-new-streams.ts";
 import type { RepositoryFacts } from "./facts.ts";
 
@@ -21,15 +23,13 @@ export function streamsWithoutBackup({ streams, restores, newest }: RepositoryFa
   });
 }
 
-/**
- * The names in `include` that no backup has and the agent has not seen, which usually means a typo. A pattern may be
- * meant for later streams, so it counts only if a backup has failed on it. Accounts are not compared, because the file
- * and the repository name them differently. Pure.
- */
-export function unmatchedIncludes({ streams, newest, fileTargets, unexpected }: RepositoryFacts): readonly string[] {
+const bareName = (name: string): string => name.slice(name.lastIndexOf("/") + 1);
+
+/** The names and patterns in `include` that match no backup and no stream that the agent has seen, as after a typo. Pure. */
+export function unmatchedIncludes(facts: RepositoryFacts): readonly string[] {
+  const { streams, newest, fileTargets, unexpected, site } = facts;
   const targets = newest.targets?.content;
   if (targets === undefined || streams.length === 0) return [];
-  const bareName = (name: string): string => name.slice(name.lastIndexOf("/") + 1);
   const failed = new Set(unexpected.flatMap(({ code, stream }) => (code === "failed" ? bareName(stream) : [])));
   // A manual backup follows the file, which may be newer than the targets that an agent has stored.
   const included = [
@@ -38,12 +38,22 @@ export function unmatchedIncludes({ streams, newest, fileTargets, unexpected }: 
   ];
   if (included.length === 0) return [];
   const known = [...streams, ...(newest["new-streams"]?.content.streams ?? [])];
-  const knownNames = new Set(known.map(({ stream }) => stream));
-  const isExcluded = streamMatcher(targets.exclude.map(bareName).filter((name) => name !== "*"));
-  return [...new Set(included.map(bareName))].filter(
-    (stream) =>
-      (!stream.includes("*") || failed.has(stream)) && !knownNames.has(stream) && !isExcluded({ account: "", stream }),
-  );
+  const namesOf = (identity: string): readonly string[] =>
+    [identity, site?.names.nameOf(identity) ?? identity].map((name) => splitIdentity(name).account);
+  const byAccount = [...Map.groupBy(known, ({ account }) => account)];
+  const isKnown = (pattern: string): boolean => {
+    // The agent stores one pattern for each domain of an account, and not every domain has streams.
+    const account = pattern.includes("/") ? splitIdentity(pattern.slice(0, pattern.lastIndexOf("/"))).account : "*";
+    const [isAccount, isStream] = [wildcardMatcher(account), wildcardMatcher(bareName(pattern))];
+    return byAccount.some(([key, own]) => namesOf(key).some(isAccount) && own.some(({ stream }) => isStream(stream)));
+  };
+  const excluded = targets.exclude.map(bareName).filter((name) => name !== "*");
+  // Streams that are deleted on purpose may all be gone for a while.
+  const mayBeAbsent = streamMatcher([...excluded, ...(targets.expectDeletions ?? []).map(bareName)]);
+  const unmatched = included.filter((name) => !isKnown(name) && !mayBeAbsent({ account: "", stream: bareName(name) }));
+  const label = (name: string): string =>
+    isKnown(bareName(name)) ? (site?.names.inText(name) ?? name) : bareName(name);
+  return [...new Set(unmatched.map(label))];
 }
 
 /**

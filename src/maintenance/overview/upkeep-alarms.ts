@@ -87,7 +87,7 @@ function lockAlarms({ newest }: RepositoryFacts): readonly Alarm[] {
   });
 }
 
-function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonly Alarm[] {
+function copyAlarms({ newest, failures, withoutAgent }: RepositoryFacts, now: number): readonly Alarm[] {
   const { targets, verification } = newest;
   // Accepted damage keeps its own alarm until a backup has tried to store the data again.
   const accepted = new Set(verification?.content.accepted?.flatMap(({ snapshots }) => snapshots));
@@ -104,6 +104,9 @@ function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonl
         ...general,
         since: overdueSince(doneAt ?? targets?.at, withinMs),
         ...describeOverdueWork(`off-site copy ${name} ${state}`, failure ?? failures?.repository, failures),
+        ...(withoutAgent && {
+          hint: `Check the job that updates it, or run: ${shellCommand`relight copy --to-copy ${name}`}`,
+        }),
       });
     }
     if (damaged.length > 0) {

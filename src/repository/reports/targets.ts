@@ -14,6 +14,8 @@ export interface Targets {
   /** Streams that are backed up: names or patterns; null: all. */
   readonly streams: readonly string[] | null;
   readonly exclude: readonly string[];
+  /** Backed-up streams that earlier targets covered, and that these neither include nor exclude, as "ACCOUNT/STREAM". */
+  readonly dropped?: readonly string[] | undefined;
   /** Streams whose messages are deleted on purpose. */
   readonly expectPurges?: readonly string[] | undefined;
   /** Streams that are deleted on purpose. A confirmed deletion is not a loss, and the backups expire. */

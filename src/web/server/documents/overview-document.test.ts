@@ -164,3 +164,29 @@ it("is not green while the agent sees a dead server whose alarm is still waiting
     ["late", "Server n1 is unhealthy: no response.", 1, ["ELSEWHERE safe", "ORDERS late"]],
   );
 });
+
+it("is not green while the backup of an account fails whose streams are all gone", () => {
+  const emptied = backedUp("CACHE", ago(50), { account: "EDGE", vanishedAt: ago(40), isRestart: true });
+  const failure = { account: "EDGE", stream: "*", code: "failed", text: "not authorized", at: ago(1) } as const;
+  const stateWith = (...unexpected: RepositoryFacts["unexpected"]): string =>
+    overviewDocument({ ...source, now, facts: sketchFacts([backedUp("ORDERS"), emptied], { unexpected }) }).state;
+  assert.deepEqual([stateWith(failure), stateWith()], ["late", "safe"]);
+});
+
+it("shows a stalled off-site copy without an agent", () => {
+  const documentAfter = (hours: number) => {
+    const doneAt = ago(60 * hours);
+    const content = { place: "/offsite", doneAt, newestAt: doneAt, copied: 1, damaged: [], retainedAt: null };
+    const facts: RepositoryFacts = {
+      ...noFacts,
+      streams: [backedUp("ORDERS")],
+      withoutAgent: { shards: [], faults: [] },
+      fileTargets: { copies: [{ name: "offsite", place: "/offsite", withinMs: 3_600_000 }] },
+      newest: { "copy-offsite": { at: doneAt, content: { ...content, failure: null } } },
+    };
+    return overviewDocument({ ...source, now, facts });
+  };
+  assert.deepEqual([documentAfter(20).state, documentAfter(20).copies.length], ["safe", 1]);
+  const [alarm] = documentAfter(30).alarms;
+  assert.deepEqual([alarm?.id, alarm?.cure.endsWith("relight copy --to-copy offsite")], ["no-copy offsite", true]);
+});
