@@ -178,4 +178,10 @@ it("the cluster page with two users", async (t) => {
     await bob.goto(`${url}?gone=n3&after=start`);
     await bob.waitForURL(url);
   });
+
+  await t.test("clears a lost server that a recovery on the command line has replaced", async () => {
+    await bob.getByLabel("Treat n3 as permanently lost").check();
+    change({ servers: three, streams: [whole()] });
+    await bob.waitForURL(url);
+  });
 });

@@ -17,10 +17,10 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   const { query } = place.value;
   const job = query.get("job");
   const jobs = useJobs();
-  const { gone, setGone } = useLostServers(jobs);
+  const picture = useClusterPicture();
+  const { gone, setGone } = useLostServers(jobs, picture.document);
   // Only one job runs at a time, so a colleague's job rules out a recovery too.
   const isBusy = Boolean(jobs?.running);
-  const picture = useClusterPicture();
   const { document, trouble, isLoading, refresh, renew } = useClusterPlan(gone, picture.document?.revision, isBusy);
   const shown: ClusterPicture | undefined = picture.document ?? document;
   if (!shown) {

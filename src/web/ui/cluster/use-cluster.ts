@@ -42,9 +42,10 @@ interface LostServers {
 /**
  * The servers that this viewer treats as permanently lost. Anybody's recovery clears the choice, because a replacement
  * may take a lost server's name. The address records the last recovery before the choice (`after`), so this also
- * works for a tab that was hidden or closed while the recovery ran.
+ * works for a tab that was hidden or closed while the recovery ran. A recovery on the command line is no job of the
+ * web UI, so a name is also cleared once a healthy server has it.
  */
-export function useLostServers(jobs: JobsDocument | undefined): LostServers {
+export function useLostServers(jobs: JobsDocument | undefined, picture: LiveClusterPicture | undefined): LostServers {
   const { query } = place.value;
   const gone = (query.get("gone") ?? "").split(",").filter((name) => name !== "");
   const after = query.get("after");
@@ -59,6 +60,10 @@ export function useLostServers(jobs: JobsDocument | undefined): LostServers {
     const names = [...gone.filter((other) => other !== name), ...(isGone ? [name] : [])];
     choose({ gone: names.join(","), after: names.length > 0 ? (lastRecovery ?? null) : null });
   };
+  const returned = picture?.servers.find(({ name, state }) => state === "safe" && gone.includes(name))?.name;
+  useEffect(() => {
+    if (returned !== undefined) setGone(returned, false);
+  }, [returned]);
   return { gone, setGone };
 }
 
