@@ -3,6 +3,7 @@ import { it } from "node:test";
 import { MemoryStore } from "../../../test/support/memory-store.ts";
 import { RepositoryScene } from "../../../test/support/repository-scene.ts";
 import { signedReport } from "../../drill/restore/sign-report.ts";
+import { markDifference, readDifferences } from "../../repository/reports/differences.ts";
 import { signatureOf } from "../../repository/reports/report-signature.ts";
 import { listReports, restoreDrill, writeReport } from "../../repository/reports/reports.ts";
 import { Repository } from "../../repository/repository.ts";
@@ -60,4 +61,16 @@ it("a copied drill report keeps its name and its signature, and is copied once",
   await assert.rejects(signedReport(second, `${signature.slice(0, -1)}x`), { code: "SIGNATURE_WRONG" });
   scene.fail("get", "reports/", "STORE_FAILED");
   await copySnapshots(source, first, { tool: "test" });
+});
+
+it("a copy knows which of its backups the server has contradicted", async (context) => {
+  const scene = await RepositoryScene.start(context);
+  const entry = await scene.backup("ORDERS", 1);
+  const id = await scene.snapshot(1, [entry]);
+  const { account, stream, takenAt } = entry;
+  const difference = { account, stream, first: 1, from: takenAt, until: takenAt, text: "another payload" };
+  await markDifference(scene.repository, difference);
+  const target = await emptyRepository();
+  await copySnapshots(scene.repository, target, { tool: "test", snapshots: [id] });
+  assert.deepEqual((await readDifferences(target))(entry), [difference]);
 });

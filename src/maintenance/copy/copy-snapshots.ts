@@ -1,6 +1,8 @@
 import { defaultCompareWithinMs } from "../../backup/repository/comparison-slice.ts";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { differenceKind } from "../../repository/reports/differences.ts";
+import { restoreDrill } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { BackupHistories } from "../../repository/retention/backup-histories.ts";
 import { keepLatest, withOtherStreams } from "../../repository/retention/keep-latest.ts";
@@ -17,10 +19,10 @@ import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import type { Context } from "../../system/context.ts";
 import { chooseSnapshots } from "./choose-snapshots.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
-import { copyDrillReports } from "./copy-drill-reports.ts";
 import { copyHolds } from "./copy-holds.ts";
 import { copyLog } from "./copy-log.ts";
 import { copyReleases } from "./copy-releases.ts";
+import { copyReports } from "./copy-reports.ts";
 import { damagedStreamsError, PartialCopies, toPartialCopy } from "./partial-copies.ts";
 import { repackCopy, repackTurns } from "./repack-copy.ts";
 import { SnapshotBatch } from "./snapshot-batch.ts";
@@ -191,11 +193,13 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   const streams = [...mergeEntries(await Array.fromAsync(readableSnapshots(target, newest))).values()];
   if (!options.areSetAside) await keepLatest(run, target, { streams, tool: options.tool, dropped });
   await copied.finish();
-  if (options.snapshots?.includes("latest") ?? true) {
+  const isUpToDate = options.snapshots?.includes("latest") ?? true;
+  if (isUpToDate) {
     const since = wanted?.logSince ?? 0;
     await copyLog(source, target, { since, signal, onDamaged: (id, error) => settle({ id, status: "failed", error }) });
-    await copyDrillReports({ signal }, source, target);
   }
+  // Without its difference, a backup that the server has contradicted would restore from the copy without a warning.
+  await copyReports({ signal, kinds: [differenceKind, ...(isUpToDate ? [restoreDrill] : [])] }, source, target);
   return { results, there: there.length + copiedByOthers, leftOut };
 }
 

@@ -26,7 +26,7 @@ export interface Suspect {
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote" | "timeline">;
 
-const differenceKind = "difference";
+export const differenceKind = "difference";
 const suspectsKind = "suspects";
 /** Each verification that finds something writes a report, and the next backup answers it. */
 const suspectReports = 8;
