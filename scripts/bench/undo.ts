@@ -113,7 +113,7 @@ async function undoPurge(
     const all = messages + publisher.sent.filter(({ seq }) => seq > 0).length;
     assert.deepEqual([state.messages, state.last_seq], [all, all], said);
     const refused = publisher.longestGap(began);
-    const estimate = /rejected for about (.*?), and/.exec(said)?.[1];
+    const estimate = /rejected for about (.*?) while/.exec(said)?.[1];
     const command = `the command took ${seconds.toFixed(1)} s and ${(peak / 2 ** 20).toFixed(0)} MiB`;
     console.log(`  refused for ${refused.toFixed(2)} s (the plan said ${estimate}); ${command}`);
     await relight("backup", stream);

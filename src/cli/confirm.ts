@@ -91,7 +91,7 @@ function givenUpLines(streams: readonly GivenUpStream[]): readonly string[] {
 export async function confirm(lines: readonly string[], signal: AbortSignal): Promise<boolean> {
   // Nobody can agree to a plan that is not shown.
   releaseText();
-  printMessage(`${lines.join("\n")}\n`);
+  printMessage(lines.map((line) => `${line}\n`).join(""));
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   // Ctrl-C at the question cancels the command.
   terminal.on("SIGINT", () => process.kill(process.pid, "SIGINT"));

@@ -118,7 +118,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       assert.match(await deliver(1, scene), /at least 30, and leave room .*`nats stream edit FLOOD --max-msgs=60`/);
       await edit(scene, { max_msgs: 30 });
       const plan = await deliver(0, scene);
-      assert.match(plan, /"ship" will receive 20 restored messages\.\n +No messages will be delivered twice/);
+      assert.match(plan, /"ship": 20 restored messages, no duplicates\./);
       assert.match(plan, /consumer "audit" will also receive the restored messages/);
       assert.deepEqual(await warnings(scene), {});
       assert.deepEqual(await scene.consumeAll("ship", 30), [...sent.slice(20), ...sent.slice(0, 20)]);

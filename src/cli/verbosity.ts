@@ -4,6 +4,7 @@ import { Flag } from "../hints/flag.ts";
 import { currentDate } from "../system/context.ts";
 import { type LoggedRequest, listenToRequests } from "../system/request-log.ts";
 import { commandPath } from "./command-path.ts";
+import { setDetailLevel } from "./output/detail-level.ts";
 import { holdText, releaseText, terminalText } from "./output/print-text.ts";
 
 /** Carries out `--verbose` and `--quiet`. Disposing of it ends both, and prints the text that is still held. */
@@ -19,6 +20,7 @@ export class Verbosity implements Disposable {
       });
     }
     if (quiet) holdText();
+    setDetailLevel(verbose ? "full" : "brief");
     if (verbose) this.#listening = listenToRequests(printRequest);
   }
 

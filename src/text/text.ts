@@ -28,8 +28,13 @@ export function nameList(names: readonly string[]): string {
 
 /** The first names, and how many more there are. */
 export function shortNameList(names: readonly string[], shown = 5): string {
-  const more = names.length - shown;
-  return nameList(more > 0 ? [...names.slice(0, shown), `${groupDigits(more)} more`] : names);
+  return countedNameList(names.slice(0, shown), names.length);
+}
+
+/** All these names, and how many of `total` have none. */
+export function countedNameList(names: readonly string[], total: number): string {
+  const more = total - names.length;
+  return nameList(more > 0 ? [...names, `${groupDigits(more)} more`] : names);
 }
 
 /** Up to this many faults with one cause are each told in full. */

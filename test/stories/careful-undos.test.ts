@@ -43,7 +43,7 @@ describe("what an undo says, and what it leaves alone", () => {
     await jsRequest(stage.nc, "STREAM.UPDATE.A", { ...(await stage.info("A")).config, max_msgs: 1_000 });
     await createConsumer(stage.nc, "A", { name: "tail", deliver_policy: "new", inactive_threshold: 600e9 });
     const fresh = await stage.publish("A.new", "new", 2);
-    const said = await stage.expect(0, "undo", "A", "--yes");
+    const said = await stage.expect(0, "undo", "A", "--yes", "--verbose");
     assert.match(said, /deleted and rebuilt.*consumers will wait.*max_msgs.*--append/s);
     assert.doesNotMatch(said, /Consumer "tail"/);
     await stage.expect(0, ...rollbackIn(said));
@@ -134,7 +134,7 @@ describe("what an undo says, and what it leaves alone", () => {
     );
     assert.match(await stage.expect(16, "backup", "F"), /F: clients are blocked by an unfinished restore/);
     assert.match((await stage.run("status")).said, /relight undo \S*F/);
-    const said = await stage.expect(0, "undo", "F", "--yes");
+    const said = await stage.expect(0, "undo", "F", "--yes", "--verbose");
     assert.deepEqual(await settings(), ["mine", 60e9]);
     await stage.expect(0, ...rollbackIn(said));
     assert.deepEqual(await settings(), ["mine", 60e9]);
@@ -176,7 +176,7 @@ it(
       assert.match(await planFor("silent"), /consumer "work" may stall until they are restarted.*no permission/);
       const plan = await planFor("app");
       assert.doesNotMatch(plan, /may stall|permission/);
-      assert.match(plan, /restart the workers of consumer "work"/);
+      assert.match(plan, /restart workers of consumer "work"/);
     }
   },
 );
@@ -189,7 +189,7 @@ it("an undo keeps the position of an in-memory consumer on an older server", wid
   await answer(stage.nc, await fetchMessages(stage.nc, "S", "work", 20));
   await stage.expect(0, "backup");
   await purgeStream(stage.nc, "S");
-  assert.match(await stage.expect(0, "undo", "S", "--yes"), /No messages will be delivered twice/);
+  assert.match(await stage.expect(0, "undo", "S", "--yes"), /restored messages?, no duplicates/);
   const { config, num_pending } = await jsRequest<ConsumerInfo>(stage.nc, "CONSUMER.INFO.S.work");
   assert.deepEqual([config.mem_storage, num_pending], [true, 0]);
 });

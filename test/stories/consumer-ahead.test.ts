@@ -68,7 +68,7 @@ for (const version of testedCases(["2.12"], "2.10")) {
       await scene.relight(16, "backup");
       await scene.send(2);
       const { stdout } = await scene.relight(0, "restore", "latest", "--if-exists", "merge", "--yes");
-      assert.match(stdout, /Done in.*will resume at sequence 21\.\n +Up to 16 messages may be delivered twice/s);
+      assert.match(stdout, /will receive .*up to 16 duplicates.*Done in.*will resume at sequence 21\./s);
       assert.deepEqual(await scene.consumeAll("ship", 16), scene.sent.slice(20));
       await scene.assertUntouched();
     });
@@ -81,10 +81,11 @@ for (const version of testedCases(["2.12"], "2.10")) {
       await scene.relight(16, "backup");
       const { stdout } = await scene.relight(0, "undo", "ORDERS", "--yes");
       assert.deepEqual(await scene.consumeAll("ship", 10), scene.sent.slice(20, 30));
-      const [, command = ""] = /note: cannot verify that consumer "ship".*: relight (undo .*)/.exec(stdout) ?? [];
+      const [, command = ""] =
+        /note: cannot verify that consumer "ship".*: relight (undo .*)/.exec(stdout) ?? [];
       const words = command.replaceAll("'", "").split(" ");
       const replay = await runRelight(story.server.directory, [...words, "--yes"]);
-      assert.match(replay.stdout, /53 messages will be redelivered/, replay.stderr);
+      assert.match(replay.stdout, /will receive 53 duplicates/, replay.stderr);
       assert.deepEqual(await scene.consumeAll("ship", 53), scene.sent.slice(20));
       await scene.assertUntouched();
     });

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { RepositoryJournal } from "../../src/restore/journal/repository-journal.ts";
-import { mergePlanText, mergeResultText } from "../../src/restore/merge/report/merge-report.ts";
+import { mergePlanLines, mergeResultLines } from "../../src/restore/merge/report/merge-report.ts";
+import { block } from "../../src/restore/merge/report/plan-lines.ts";
 import { blockPublishers } from "../../src/restore/swap/block-publishers.ts";
 import { describePlan } from "../../src/web/server/changes/restore-steps.ts";
 import { fetchMessages } from "../support/pull.ts";
@@ -52,7 +53,7 @@ describe("an undo and the jobs that were finished since the accident", () => {
     const newer = await scene.publish(3);
     for (const name of ["idle", "busy"]) await scene.consume(name, 3);
     const { plan } = await scene.undo({ dryRun: true });
-    const planned = mergePlanText(plan ?? assert.fail(), plan?.merge ?? assert.fail());
+    const planned = block(mergePlanLines(plan ?? assert.fail(), plan?.merge ?? assert.fail()));
     assert.match(planned, /Restored messages will arrive after newer messages.*--keep-order/s);
     assert.match(
       describePlan(plan ?? assert.fail(), "").warnings.join("\n"),
@@ -65,7 +66,7 @@ describe("an undo and the jobs that were finished since the accident", () => {
     const inFlight = await fetchMessages(scene.nc, "JOBS", "busy", 1);
     const result = await scene.undo();
     for (const { reply } of inFlight) scene.nc.publish(reply, "+ACK");
-    const said = mergeResultText(result.status === "restored" ? result.done : assert.fail(), mergeOf(result), true);
+    const said = block(mergeResultLines(result.status === "restored" ? result.done : assert.fail(), mergeOf(result)));
     assert.match(
       said,
       /"busy" was rewound, so 3 messages will be redelivered.*"idle" will receive 6 restored messages after/s,

@@ -91,7 +91,7 @@ describe("a moment", () => {
       await stage.expect(0, "undo", "undone", "--key", "a", "--yes");
       const time = await moment();
       await bucket.put("later", "1");
-      const plan = await stage.expect(0, "undo", "undone", "--at", time, "--dry-run");
+      const plan = await stage.expect(0, "undo", "undone", "--at", time, "--dry-run", "--verbose");
       assert.match(plan, /1 key will be deleted.*1 key unchanged/s);
     },
   );

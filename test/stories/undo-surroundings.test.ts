@@ -245,7 +245,7 @@ describe("the surroundings of an undo", () => {
         };
         await stage.kill(isDue, "undo", name, "--yes");
         await stage.publish(`TO_${name}.new`, "new", 2);
-        const said = await stage.expect(3, "undo", name, flag);
+        const said = await stage.expect(3, "undo", name, flag, "--verbose");
         assert.match(
           said,
           new RegExp(

@@ -65,7 +65,7 @@ export async function workersGoOn(setting: Setting, kinds: readonly ClientKind[]
     await expectAll(client, [...(isPast ? [] : old), ...acknowledged(publisher)]);
   }
   // The plan cannot tell which client libraries are in use, so it warns once. The result must not ask for a restart.
-  const planWarning = "Be ready to restart the workers";
+  const planWarning = "restart workers of";
   assert.equal(said.includes(planWarning), setting.way === "swap", said);
   assert.doesNotMatch(said.replace(planWarning, ""), /restart(?! servers)|interrupted|reset consumer/i);
   assert.equal(said.match(/upload complete/g)?.length ?? 0, setting.way === "swap" ? 1 : 0, said);
@@ -160,7 +160,10 @@ async function fullDisk(setting: Setting): Promise<boolean> {
   if (setting.size === 3) {
     await using stage = await UndoStage.start(setting);
     await purged(stage, 100, 1);
-    assert.match(await stage.expect(0, ...undo(setting, "S")), /Cannot check free disk space, only JetStream limits/);
+    assert.match(
+      await stage.expect(0, ...undo(setting, "S"), "--verbose"),
+      /Cannot check free disk space, only JetStream limits/,
+    );
     return true;
   }
   using disk = SmallDisk.mount(20);

@@ -108,10 +108,10 @@ export const consumerStories = {
     await scene.consume("ship", 3);
     await scene.relight(0, "backup", scene.name);
     assert.deepEqual(await scene.listed(), ["ship"]);
-    const said = await scene.undoShip();
+    const said = await scene.undoShip("--verbose");
     assert.match(
       said,
-      /Up to 10 messages may be delivered twice.*17 previously acknowledged messages will be skipped.*All messages that the consumer needs/s,
+      /17 previously acknowledged messages will be skipped.*All messages that the consumer needs.*Up to 10 messages may be delivered twice/s,
     );
     assert.equal(said.includes("rebuilt"), !stage.resets);
     await scene.apply("ship");
@@ -156,7 +156,7 @@ export const consumerStories = {
     const before = new Date().toISOString();
     await scene.consume("ship", 8);
     await scene.relight(0, "backup", scene.name);
-    assert.match(await scene.undoShip("--at", before), /8 messages will be redelivered/);
+    assert.match(await scene.undoShip("--at", before, "--verbose"), /8 messages will be redelivered/);
     assert.deepEqual(await scene.listed(), []);
     assert.deepEqual(await scene.consumeAll("ship", 10), scene.sent.slice(20));
     await scene.assertUntouched();

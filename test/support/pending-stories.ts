@@ -31,7 +31,7 @@ export const pendingStories = {
     const before = new Date().toISOString();
     assert.match(await scene.undoShip("--at", before), /Nothing to undo/);
     await scene.consume("ship", 9);
-    assert.match(await scene.undoShip("--at", before), /10 messages will be redelivered/);
+    assert.match(await scene.undoShip("--at", before, "--verbose"), /10 messages will be redelivered/);
     assert.deepEqual(await scene.consumeAll("ship", 10), scene.sent.slice(20));
     await scene.assertUntouched();
   },
@@ -41,7 +41,7 @@ export const pendingStories = {
     const before = new Date().toISOString();
     await scene.send(2);
     await scene.consume("ship", 2);
-    const plan = await scene.undoShip("--at", before);
+    const plan = await scene.undoShip("--at", before, "--verbose");
     // Clusters of 2.15 do not reveal which messages are pending.
     const expected = /1 earlier message pending/.test(plan) ? ["m31", "m41", "m42"] : scene.sent.slice(30);
     assert.match(plan, new RegExp(`${expected.length} messages will be redelivered`));
@@ -67,7 +67,7 @@ export const pendingStories = {
     await scene.send(2);
     await scene.consume("ship", 12);
     await scene.delete("ship");
-    assert.match(await scene.undoShip("--at", before), /Up to 12 messages may be delivered twice/);
+    assert.match(await scene.undoShip("--at", before, "--verbose"), /Up to 12 messages may be delivered twice/);
     assert.deepEqual(await scene.consumeAll("ship", 12), scene.sent.slice(20));
   },
 } as const;

@@ -24,6 +24,7 @@ import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { printLossSummary } from "../output/loss-summary.ts";
 import { otherRestores } from "../output/other-restores.ts";
 import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
+import type { StreamNote } from "../output/restore-remarks.ts";
 import { suggest } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
 import { redraws } from "../run-command.ts";
@@ -82,6 +83,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
   const { acceptStream } = await import("../../cluster/state/ledger.ts");
   const complete: CompleteCommand = (one, account) => forAccount(one, whereaboutsOfAccounts(command), account);
   let ledgerBeforeAccept: ApplyStart["ledger"];
+  const announced: StreamNote[] = [];
   let printPlan: ReturnType<typeof planPrinter> | undefined;
   await performCommand<RecoveryOutcome, ApplyStart | Extract<RecoveryEvent, { kind: "planned" }>>(command, {
     validate: () => validate(flags),
@@ -116,6 +118,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
           },
           onEvent: (event) => {
             if (event.kind === "planned") onEvent(event);
+            if (event.kind === "warning" && event.note) announced.push(event.note);
             progress.take(event);
           },
         },
@@ -135,7 +138,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
           event.ledger && (flags.accept ?? []).reduce((known, key) => acceptStream(known, key), event.ledger);
         printPlan = planPrinter({ ...event, ledger }, useColor(), flags.explain);
       },
-      text: (outcome) => printOutcome(outcome, flags, usesSite(command), complete),
+      text: (outcome) => printOutcome(outcome, flags, usesSite(command), complete, announced),
       json: (outcome) => printJson(recoveryOutcomeJson(outcome, complete)),
     },
   });
@@ -158,9 +161,10 @@ async function printOutcome(
   flags: ApplyFlags,
   isSite: boolean,
   complete: CompleteCommand,
+  announced: readonly StreamNote[],
 ): Promise<void> {
   const { renderRecovery, withAccounts } = await import("../output/recovery-report.ts");
-  printText(suggest(renderRecovery(outcome, useColor())));
+  printText(suggest(renderRecovery(outcome, useColor(), announced)));
   const missing = [...new Set(outcome.left.flatMap(({ account = [] }) => account))];
   // With --all-accounts the plan says what each of them lacks.
   if (missing.length > 0 && !isSite) printText(`Next: ${withAccounts(process.argv.slice(2), missing)}\n`);

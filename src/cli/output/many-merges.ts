@@ -5,10 +5,11 @@ import { safetyHoldDays } from "../../repository/retention/holds.ts";
 import type { StreamRestoreResult } from "../../restore/job/restore-result.ts";
 import { orderResultLines } from "../../restore/merge/report/consumer-lines.ts";
 import { foldedRemarks, manyMergesLines, manyMergesWarnings } from "../../restore/merge/report/many-merges.ts";
-import { block, warning } from "../../restore/merge/report/plan-lines.ts";
+import { block, lineText, selectLines } from "../../restore/merge/report/plan-lines.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import { countText, groupDigits } from "../../text/text.ts";
+import { detailLevel } from "./detail-level.ts";
 import { printText } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
@@ -20,7 +21,7 @@ const restoredText = ({ merge }: RestorePlan): string =>
 /** One plan for the merges of many streams. */
 export function printManyPlans(plans: readonly RestorePlan[]): void {
   const heading = `Plan for ${countText(plans.length, "stream")}:`;
-  printText(block([heading, ...manyMergesLines(plans), ...manyMergesWarnings(plans).map(warning)]));
+  printText(block([heading, ...manyMergesLines(plans), ...manyMergesWarnings(plans)], detailLevel()));
 }
 
 /** The end of such a merge. Its failures were printed as they came. */
@@ -46,7 +47,7 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
     }),
   );
   // The plan shows only the streams that change, so the warnings about the others appear here.
-  for (const text of manyMergesWarnings(skipped)) printText(`  warning: ${text}\n`);
+  for (const line of selectLines(manyMergesWarnings(skipped), detailLevel())) printText(`  ${lineText(line)}\n`);
   for (const note of notes) printText(`  note: ${suggest(note)}\n`);
   for (const { plan, outcome } of done)
     printText(

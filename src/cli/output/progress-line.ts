@@ -77,7 +77,7 @@ export class ProgressLine implements Disposable {
       this.#tracks.set(state.label, { phase: state.phase, started: now, from: state.done, state });
     }
     if (this.#bar) {
-      const width = Math.max(20, (this.#target.columns ?? 80) - 1);
+      const width = this.#width;
       const barWidth = width < 90 ? narrowBar : widestBar;
       const labelWidth = Math.max(8, width - barWidth - restWidth);
       const line = renderProgress(this.#combined(), this.#rate(now), { labelWidth, barWidth });
@@ -87,6 +87,14 @@ export class ProgressLine implements Disposable {
       this.#lastLog = now;
       this.#target.write(`${visibleText(renderPlain(this.#combined(), this.#rate(now)))}\n`);
     }
+  }
+
+  /** Shows a passing state in place of the bar, until the next update. Returns false if there is no bar to replace. */
+  showStatus(text: string): boolean {
+    if (this.#disposed || !this.#bar) return false;
+    this.#target.write(`\r${visibleText(text).slice(0, this.#width)}\x1b[K`);
+    this.#drawn = true;
+    return true;
   }
 
   /** Removes a stream that has ended from the line. */
@@ -103,6 +111,10 @@ export class ProgressLine implements Disposable {
   [Symbol.dispose](): void {
     this.#disposed = true;
     this.clear();
+  }
+
+  get #width(): number {
+    return Math.max(20, (this.#target.columns ?? 80) - 1);
   }
 
   /** The only running stream, or the sum of all. */

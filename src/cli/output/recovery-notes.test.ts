@@ -26,6 +26,9 @@ describe("a note that several streams share", () => {
     assert.equal(linesWith(text, "Restored").length, streams.length);
     assert.equal(linesWith(text, "Target:").length, 1);
     assert.deepEqual(linesWith(text, "shared"), ["Note: APP/ONE, APP/THREE, APP/TWO: shared"]);
+    const announced = [{ stream: "APP/ONE", text: "shared" }];
+    const rest = renderRecovery(outcome as unknown as RecoveryOutcome, false, announced);
+    assert.deepEqual(linesWith(rest, "shared"), ["Note: APP/THREE, APP/TWO: shared"]);
   });
 
   it("is printed at once for the first stream of a running recovery, and for the rest at its end", () => {

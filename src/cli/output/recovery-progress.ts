@@ -8,6 +8,7 @@ import { countText, formatBytes, readableTimes } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { renderClusterPlan } from "./cluster-plan.ts";
+import { detailLevel } from "./detail-level.ts";
 import { printText, terminalText, terminalWidth } from "./print-text.ts";
 import { remarkLines, type StreamNote } from "./restore-remarks.ts";
 import { shownNames } from "./shown-names.ts";
@@ -75,7 +76,7 @@ export class RecoveryProgress implements Disposable {
         this.#line(event.text);
         return;
       case "warning":
-        this.#warn(event);
+        if (!event.isDetail || detailLevel() === "full") this.#warn(event);
         return;
       case "step-ended": {
         this.#line(`${stepName(event.step)}: ${stepOutcomeText(event.step)} (${formatSeconds(event.step.seconds)})`);

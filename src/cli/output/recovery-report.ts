@@ -7,7 +7,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { isAddressLine } from "../../restore/plan/stream-address.ts";
 import { countText, readableTimes, timeText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
-import { remarkLines } from "./restore-remarks.ts";
+import { remarkLines, type StreamNote } from "./restore-remarks.ts";
 import { decisionLines, targetOf } from "./step-names.ts";
 
 const marks = {
@@ -22,13 +22,20 @@ const marks = {
 const shownStreams = 20;
 const makesBackup: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "salvage"]);
 
-/** The result of a recovery as text: what was done, what is left with its hint, and which files tell more. */
-export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string {
+/**
+ * The result of a recovery as text: what was done, what is left with its hint, and which files tell more. `announced`:
+ * the warnings that came before their steps, and are not repeated.
+ */
+export function renderRecovery(
+  outcome: RecoveryOutcome,
+  color: boolean,
+  announced: readonly StreamNote[] = [],
+): string {
   const { status, summary, steps, left, plan, audit, ledger } = outcome;
   const done = steps.filter(({ state }) => state === "done");
   const [mark, markColor] = marks[status];
   const lines = [`${paint(markColor, mark, color)}  ${summary}`];
-  lines.push(...failureLines(outcome), ...restoredLines(done), ...noteLines(done));
+  lines.push(...failureLines(outcome), ...restoredLines(done), ...noteLines(done, announced));
   // With steps, the plan and its notes were printed before.
   if (steps.length === 0) for (const note of plan?.notes ?? []) lines.push(`Note: ${readableTimes(note)}`);
   if (left.length > 0) lines.push("", "Action required:");
@@ -70,7 +77,7 @@ function restoredLine(step: StepRecord): string {
   return `    Restored ${targetOf(step)} from the backup of ${timeText(takenAt ?? "")} (last sequence ${lastSeq})`;
 }
 
-function noteLines(done: readonly StepRecord[]): readonly string[] {
+function noteLines(done: readonly StepRecord[], announced: readonly StreamNote[]): readonly string[] {
   const notes = done
     .filter(({ kind }) => ["restore", "restore-consumers", "delete-stub"].includes(kind))
     .flatMap((step) =>
@@ -78,7 +85,12 @@ function noteLines(done: readonly StepRecord[]): readonly string[] {
         .filter((text) => text.startsWith(warningMark))
         .map((text) => ({ stream: targetOf(step), text: text.slice(warningMark.length) })),
     );
-  return remarkLines("Note: ", notes);
+  const keyOf = ({ stream, text }: StreamNote): string => `${stream}: ${text}`;
+  const known = new Set(announced.map(keyOf));
+  return remarkLines(
+    "Note: ",
+    notes.filter((note) => !known.has(keyOf(note))),
+  );
 }
 
 /** The summary contains the message of a single failure, but only the names of several. */

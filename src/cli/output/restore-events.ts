@@ -2,8 +2,6 @@ import { loadFailureWarning } from "../../backup/loss/possible-load-failures.ts"
 import { shardText } from "../../repository/snapshots/shard.ts";
 import type { JobProgress } from "../../restore/job/job-meter.ts";
 import type { Times } from "../../restore/journal/run-place.ts";
-import { keysPlanText } from "../../restore/merge/report/keys-report.ts";
-import { mergePlanText } from "../../restore/merge/report/merge-report.ts";
 import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import { addressLines } from "../../restore/plan/stream-address.ts";
 import type { ProgressEvent, RecordEvent } from "../../restore/restore-sources.ts";
@@ -11,6 +9,7 @@ import type { JoinEvent, RunEvent } from "../../restore/site/join-run.ts";
 import type { AccountEvent } from "../../restore/site/restore-account.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { countText, formatBytes, groupDigits, shortNameList, timeText } from "../../text/text.ts";
+import { detailLevel } from "./detail-level.ts";
 import { jsonEvents } from "./json-events.ts";
 import { printExcluding, printExpired, printGone } from "./left-out.ts";
 import { printJson, printMessage, printText, printWarning } from "./print-text.ts";
@@ -73,10 +72,7 @@ export function restoreEvents(
         case "asking":
           isMerge = true;
           printTargets();
-          for (const plan of event.plans) {
-            if (plan.merge) printText(mergePlanText(plan, plan.merge));
-            if (plan.keys) printText(keysPlanText(plan, plan.keys));
-          }
+          summary.printPlans(event.plans, { isOfMany });
           return;
         case "result": {
           const safetyBackup = unshownSafetyBackups.get(event.result.stream);
@@ -151,8 +147,17 @@ function printStreamEvent(event: StreamRestoreEvent, screen: Screen): void {
     screen
       .showProgress()
       .update({ label: event.stream, phase: event.kind, done: event.bytes, total: event.totalBytes });
-  } else if (event.kind !== "planned") printMessage(`${event.stream}: ${eventText(event)}\n`);
+  } else if (event.kind !== "planned") {
+    const text = `${event.stream}: ${eventText(event)}`;
+    const isTransient = isPassingState(event) && detailLevel() === "brief";
+    if (!(isTransient && screen.showProgress().showStatus(text))) printMessage(`${text}\n`);
+  }
 }
+
+/** What is of no interest once the next step has begun. */
+const isPassingState = (event: StreamRestoreEvent): boolean =>
+  ["finishing", "replicating", "blocking", "opened"].includes(event.kind) ||
+  (event.kind === "safety-snapshot" && event.because === undefined);
 
 function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "sending" | "planned" }>): string {
   switch (event.kind) {

@@ -1,4 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
+import { areDetails } from "../../restore/merge/report/many-merges.ts";
+import type { DetailLevel } from "../../restore/merge/report/plan-lines.ts";
 import type { Remark, RemarkCode } from "../../restore/plan/remarks.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 
@@ -41,11 +43,22 @@ const summaries: Readonly<Record<RemarkCode, string>> = {
     "messages may exceed the server's max_payload. Applications cannot publish messages of that size, and delivering one over a leaf node connection closes the connection. Raise max_payload in the server configuration",
   "message-ttl": "messages with an expired per-message TTL will be dropped",
   "ordered-consumers": "restart ordered consumers and watchers after the restore, or they will skip new messages",
+  "paused-clients": "clients may pause for about a minute",
   redeliveries: "consumers may receive duplicate messages",
   "replaced-messages": `replacing a stream deletes existing messages that are not in the restored backup. Use ${Flag.ifExists} merge to keep them`,
+  "stalled-workers": "restart workers that stall for over a minute",
   uncompressed: "compressed streams may be stored uncompressed. Make sure each server has the disk space listed",
   "work-queue": "work queues will also deliver jobs that were completed after the backup",
 };
+
+/** The remarks that a level shows. Pure. */
+export function selectRemarks(remarks: readonly StreamRemark[], level: DetailLevel): readonly StreamRemark[] {
+  if (level === "full") return remarks;
+  const coded = remarks.flatMap(({ remark }) => (typeof remark === "string" ? [] : remark));
+  const groups = [...Map.groupBy(coded, ({ code }) => code).values()];
+  const hidden = new Set<Remark>(groups.filter(areDetails).flat());
+  return remarks.filter(({ remark }) => !hidden.has(remark));
+}
 
 /** One group for each code, and one for each text that has no code. Pure. */
 export function groupRemarks(remarks: readonly StreamRemark[], scope: Scope): RemarkGroup[] {

@@ -5,8 +5,16 @@ import { hintWith } from "../../hints/hint.ts";
 import { inTarget, suggested } from "../../hints/shell-command.ts";
 import { safetyHoldEnd } from "../../repository/retention/holds.ts";
 import { placeFields, placeText } from "../../restore/journal/safety/saved-stream.ts";
-import { keysPlanText, keysResultText } from "../../restore/merge/report/keys-report.ts";
-import { mergePlanText, mergeResultText } from "../../restore/merge/report/merge-report.ts";
+import { keysResultLines } from "../../restore/merge/report/keys-report.ts";
+import { mergeResultLines } from "../../restore/merge/report/merge-report.ts";
+import {
+  block,
+  details,
+  detailsUnless,
+  lineText,
+  type PlanLine,
+  selectLines,
+} from "../../restore/merge/report/plan-lines.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
 import { redeliveryLines } from "../../restore/plan/plan-redeliveries.ts";
@@ -16,26 +24,38 @@ import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { ExecutedRestore } from "../../restore/send/execute-restore.ts";
 import { countText, groupDigits, timeText } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
+import { detailLevel } from "./detail-level.ts";
+import { printPlans } from "./print-plans.ts";
 import { printMessage, printText, reportError } from "./print-text.ts";
 import { suggest, suggestFor } from "./suggest.ts";
 
+interface ResultContext {
+  /** The run has several streams. */
+  readonly isOfMany?: boolean;
+  /** The plan that was printed before the stream was changed. */
+  readonly shownPlan?: RestorePlan | undefined;
+}
+
 /** Prints one stream's result: data to stdout, errors to stderr. Its warnings follow in `RestoreSummary`. */
-export function printRestoreResult(result: StreamRestoreResult): void {
+export function printRestoreResult(
+  result: StreamRestoreResult,
+  { isOfMany = false, shownPlan }: ResultContext = {},
+): void {
   const { merge, keys } = result.plan ?? {};
   if (keys && result.plan && result.status !== "refused") {
-    printKeysResult(result, result.plan, keys);
+    printKeysResult(result, result.plan, keys, isOfMany);
     return;
   }
-  if (merge && !("error" in result)) {
-    printText(
-      result.status === "restored"
-        ? suggest(mergeResultText(result.done, merge, true))
-        : mergePlanText(result.plan, merge),
-    );
+  if (merge && result.status === "restored") {
+    const { stream, done } = result;
+    printText(suggest(block(mergeResultLines(done, merge, shownPlan?.merge), detailLevel())));
+    // A merge keeps every message, so its safety backup has nothing that the stream lacks.
+    printIndented([...details(rollbackLines(stream, done)), ...holdLines(done.safetySnapshot, false)]);
+    return;
+  }
+  if (merge && result.plan && !("error" in result)) {
+    printPlans([result.plan], { isOfMany });
     if (result.status === "planned") printText("Nothing was changed.\n");
-    if (result.status !== "restored") return;
-    printWayBack(result.stream, result.done);
-    printRelease(result.done.safetySnapshot);
     return;
   }
   switch (result.status) {
@@ -58,8 +78,7 @@ export function printRestoreResult(result: StreamRestoreResult): void {
       if (done.safetySnapshot) printText(`Saved the previous state as snapshot ${done.safetySnapshot}\n`);
       if (original) printText(`The interrupted restore saved the original stream in ${placeText(original)}\n`);
       const previous = original ? placeFields(original) : done;
-      printWayBack(result.stream, previous);
-      printRelease(previous.safetySnapshot);
+      printIndented([...rollbackLines(result.stream, previous), ...holdLines(previous.safetySnapshot, true)]);
       return;
     }
     case "skipped":
@@ -84,33 +103,45 @@ export function printRestoreResult(result: StreamRestoreResult): void {
   }
 }
 
-function printWayBack(
+function printIndented(lines: readonly PlanLine[]): void {
+  for (const line of selectLines(lines, detailLevel())) printText(`  ${lineText(line)}\n`);
+}
+
+function rollbackLines(
   stream: string,
   { safety, safetySnapshot }: Pick<ExecutedRestore, "safety" | "safetySnapshot">,
-): void {
+): PlanLine[] {
   // A replacement asks for no confirmation, so the pasted command must not run it.
   const command = safetySnapshot
     ? inTarget(suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace --dry-run`)
     : safety && suggested`relight stream restore ${safety} --if-exists replace --dry-run`;
-  if (!command) return;
+  if (!command) return [];
   const purpose = "To roll back to the previous state (deletes newer messages), preview first";
-  printText(`  ${purpose}: ${suggestFor(command)}\n`);
+  return [`${purpose}: ${suggestFor(command)}`];
 }
 
-function printRelease(snapshot: string | undefined): void {
-  if (!snapshot) return;
-  printText(`  The snapshot is protected from deletion until ${timeText(safetyHoldEnd(snapshot))}.\n`);
-  printText(suggest(hintWith`  To keep the snapshot longer: ${inTarget(suggested`relight hold ${snapshot}`)}\n`));
-  printText(suggest(hintWith`  To remove the protection earlier: ${suggested`relight release ${snapshot}`}\n`));
+/** `hasRemovedData`: the snapshot may be the only copy of something, so the operator needs its deadline. */
+function holdLines(snapshot: string | undefined, hasRemovedData: boolean): PlanLine[] {
+  if (!snapshot) return [];
+  return [
+    ...detailsUnless(hasRemovedData, [
+      `The snapshot is protected from deletion until ${timeText(safetyHoldEnd(snapshot))}.`,
+    ]),
+    ...details([
+      suggest(hintWith`To keep the snapshot longer: ${inTarget(suggested`relight hold ${snapshot}`)}`),
+      suggest(hintWith`To remove the protection earlier: ${suggested`relight release ${snapshot}`}`),
+    ]),
+  ];
 }
 
-function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: KeysPlan): void {
+function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: KeysPlan, isOfMany: boolean): void {
   const done = "done" in result ? result.done : undefined;
-  if (done?.keys) printText(keysResultText(keys, done.keys, done));
+  if (done?.keys) printText(block(keysResultLines(keys, done.keys, done), detailLevel()));
   // A plan with writes was shown with the question.
-  else if (result.status !== "failed" || plan.action === "skip") printText(keysPlanText(plan, keys));
+  else if (result.status !== "failed" || plan.action === "skip") printPlans([plan], { isOfMany });
   if (result.status === "planned") printText("Nothing was changed.\n");
-  printRelease(done?.safetySnapshot);
+  const { changedBack = 0, deleted = 0 } = done?.keys ?? {};
+  printIndented(holdLines(done?.safetySnapshot, changedBack + deleted > 0));
   if ("error" in result) reportError(result.error);
 }
 

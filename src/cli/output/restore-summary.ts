@@ -5,13 +5,15 @@ import { safetyHoldDays } from "../../repository/retention/holds.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import { redeliveryRemarks } from "../../restore/plan/plan-redeliveries.ts";
 import { tailLines } from "../../restore/plan/plan-tail.ts";
-import { codedRemarks, type Remark, remarkText, resolveRemarks } from "../../restore/plan/remarks.ts";
+import { codedRemarks, type Remark, remarkText, resolveRemarks, warningsOf } from "../../restore/plan/remarks.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { ExecutedRestore } from "../../restore/send/execute-restore.ts";
 import { countText, groupDigits, shortCommaList } from "../../text/text.ts";
+import { detailLevel } from "./detail-level.ts";
+import { printPlans } from "./print-plans.ts";
 import { printMessage, printText } from "./print-text.ts";
-import { groupRemarks, remarksText } from "./restore-remarks.ts";
+import { groupRemarks, remarksText, selectRemarks } from "./restore-remarks.ts";
 import { planHeadline, printRestoreResult, restoredHeadline } from "./restore-report.ts";
 import { suggest } from "./suggest.ts";
 
@@ -26,16 +28,29 @@ export const hasMergePlan = ({ plan }: StreamRestoreResult): boolean =>
 export class RestoreSummary {
   /** The results whose details have not been printed yet. */
   readonly #deferred: StreamRestoreResult[] = [];
+  /** The merges of a dry run, which share their warnings. */
+  readonly #deferredPlans: RestorePlan[] = [];
+  readonly #shownPlans = new Map<string, RestorePlan>();
 
   /** Whether {@link finish} prints the totals. */
   get hasTotals(): boolean {
     return this.#deferred.length > 0;
   }
 
+  /** Prints the plans of merges that are about to run. */
+  printPlans(plans: readonly RestorePlan[], layout: { readonly isOfMany: boolean }): void {
+    for (const plan of plans) this.#shownPlans.set(plan.stream, plan);
+    printPlans(plans, layout);
+  }
+
   printResult(settled: StreamRestoreResult, { isOfMany }: { readonly isOfMany: boolean }): void {
     const result = isOfMany ? withStreamInError(settled) : settled;
+    if (isOfMany && result.status === "planned" && hasMergePlan(result)) {
+      this.#deferredPlans.push(result.plan);
+      return;
+    }
     if (!isOfMany || hasMergePlan(result)) {
-      printRestoreResult(result);
+      printRestoreResult(result, { isOfMany, shownPlan: this.#shownPlans.get(result.stream) });
       return;
     }
     this.#deferred.push(result);
@@ -44,6 +59,10 @@ export class RestoreSummary {
 
   /** Call it with all results. The warnings come last, so that none has scrolled away. */
   finish(results: readonly StreamRestoreResult[]): void {
+    if (this.#deferredPlans.length > 0) {
+      printPlans(this.#deferredPlans, { isOfMany: true });
+      printText("Nothing was changed.\n");
+    }
     const deferred = this.#deferred;
     const total = Math.max(results.length, deferred.length);
     const deferredStreams = new Set(deferred.map(({ stream }) => stream));
@@ -52,7 +71,7 @@ export class RestoreSummary {
     );
     printRemarks("Differences from the backup:", deferred, changesOf, total);
     printRemarks("Notes:", deferred, notesOf, total);
-    printRemarks("Warnings:", [...reported, ...deferred], warningsOf, total);
+    printRemarks("Warnings:", [...reported, ...deferred], resultWarnings, total);
     if (!this.hasTotals) return;
     printRefusalHints(deferred);
     printSnapshotHolds(deferred);
@@ -114,9 +133,9 @@ function notesOf(result: StreamRestoreResult): readonly Remark[] {
   return resolveRemarks(outcome.notes, codedRemarks(outcome));
 }
 
-function warningsOf({ status, plan }: StreamRestoreResult): readonly Remark[] {
+function resultWarnings({ status, plan }: StreamRestoreResult): readonly Remark[] {
   if (!plan || status === "skipped" || status === "failed") return [];
-  return resolveRemarks(plan.warnings, codedRemarks(plan));
+  return warningsOf(plan);
 }
 
 function printRemarks(
@@ -125,7 +144,8 @@ function printRemarks(
   remarksOf: (result: StreamRestoreResult) => readonly Remark[],
   total: number,
 ): void {
-  const remarks = results.flatMap((result) => remarksOf(result).map((remark) => ({ stream: result.stream, remark })));
+  const all = results.flatMap((result) => remarksOf(result).map((remark) => ({ stream: result.stream, remark })));
+  const remarks = selectRemarks(all, detailLevel());
   if (remarks.length === 0) return;
   if (total > 1) printText(remarksText(title, groupRemarks(remarks, { total })));
   else printText(`${title}\n${remarks.map(({ remark }) => `  ${remarkText(remark)}\n`).join("")}`);

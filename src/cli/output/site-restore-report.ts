@@ -15,7 +15,8 @@ import {
 } from "../../restore/site/site-plan.ts";
 import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
-import { groupRemarks, type RemarkGroup, remarksText, type StreamRemark } from "./restore-remarks.ts";
+import { detailLevel } from "./detail-level.ts";
+import { groupRemarks, type RemarkGroup, remarksText, type StreamRemark, selectRemarks } from "./restore-remarks.ts";
 import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
 
@@ -255,7 +256,7 @@ function laterWarningsText({ plan, results, remainders }: RestoredSite): string 
 }
 
 const groupsIn = (plan: SitePlan, remarks: readonly StreamRemark[]): RemarkGroup[] =>
-  groupRemarks(remarks, { total: plan.streams.length, maxNamed: shown.streams });
+  groupRemarks(selectRemarks(remarks, detailLevel()), { total: plan.streams.length, maxNamed: shown.streams });
 
 const groupsText = (title: string, groups: readonly RemarkGroup[]): string =>
   remarksText(title, groups.slice(0, shown.findings)) + omittedText(groups.length - shown.findings);

@@ -1,5 +1,6 @@
 import { asRelightError, type ErrorCode, isRelightError, RelightError } from "../../errors.ts";
 import type { LossReport } from "../../restore/plan/loss-report.ts";
+import { remarkText } from "../../restore/plan/remarks.ts";
 import type { RestoreTarget } from "../../restore/plan/restore-plan.ts";
 import { clockOf } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
@@ -148,9 +149,11 @@ function buildStepContext(step: PlanStep, execution: StepExecution, say: StepCon
       await changeLedgerFile(request.ledger, change);
       await shareLedgerChanges(step, execution);
     },
-    warn: (text) => {
+    warn: (warning) => {
+      const text = remarkText(warning);
+      const isDetail = typeof warning !== "string" && warning.isDetail;
       const stream = streamKey(step.target.account ?? "", step.target.stream ?? "");
-      options.onEvent?.({ kind: "warning", text: `${stream}: ${text}`, note: { stream, text } });
+      options.onEvent?.({ kind: "warning", text: `${stream}: ${text}`, note: { stream, text }, isDetail });
     },
   };
 }

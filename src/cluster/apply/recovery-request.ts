@@ -79,6 +79,8 @@ export type RecoveryEvent =
       readonly text: string;
       /** The parts of `text`, if the warning is about one stream. */
       readonly note?: { readonly stream: string; readonly text: string };
+      /** It asks nothing of the operator. */
+      readonly isDetail?: boolean | undefined;
     }
   /** What the recovery waits for, or has seen, after its last step. */
   | { readonly kind: "notice"; readonly text: string }

@@ -21,6 +21,6 @@ export const generalFlags = {
     value: "<server>",
     help: "remove the replica despite failed safety checks; pass the server name to confirm",
   },
-  verbose: { name: "--verbose", help: "log each server and storage request to stderr, with its duration" },
+  verbose: { name: "--verbose", help: "print plans and results in full, and log each request to stderr" },
   quiet: { name: "--quiet", short: "-q", help: "print only warnings and errors" },
 } as const satisfies FlagDeclarations;

@@ -53,15 +53,26 @@ describe("the summary of a restore", () => {
     );
   });
 
-  it("names the first keys that were written again, without their control characters", () => {
+  it("names all known keys that were written again, without their control characters", () => {
     const names = ["a\x1b", "b", "c", "d", "e", "f"];
     const [, , line = ""] = linesOf({
       onlyInBackup: [inBackup({ reason: "rewritten", unit: "key", count: 20, names })],
     });
     assert.match(
       line,
-      /current values of 20 keys \(a\\x1b, b, c, d, e and 15 more\)\. The previous values are in the backup from/,
+      /current values of 20 keys \(a\\x1b, b, c, d, e, f and 14 more\)\. To restore the values in the backup from/,
     );
+  });
+
+  it("never cuts off a bucket with keys that kept another value", () => {
+    const buckets = streams(7).map((stream) => inBackup({ stream, reason: "rewritten", count: 1, names: ["mode"] }));
+    assert.equal(linesOf({ onlyInBackup: buckets }).filter((line) => line.includes("(mode)")).length, 7);
+  });
+
+  it("gives the streams of one outage one window, and a stream with an older backup its own", () => {
+    const outage = [gap({}), gap({ stream: "JOBS", from: "2026-12-18T03:04:30Z" })];
+    assert.match(gapLines(...outage).join("\n"), /^ {2}ORDERS, JOBS: .*03:04:30 UTC to .*03:10:00 UTC\)\.$/);
+    assert.equal(gapLines(gap({}), gap({ stream: "JOBS", from: "2026-12-18T01:00:00Z" })).length, 2);
   });
 
   it("never cuts off an open loss or a failed stream", () => {

@@ -1,6 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import { sum } from "../../system/sum.ts";
-import { countText, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
+import { countedNameList, countText, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import {
   type DataBack,
@@ -25,22 +25,33 @@ export interface ReportItem {
 /** So many streams get sentences of their own in each part. */
 const shownStreams = 5;
 
+/** Windows whose ends are this close belong to one outage. */
+const sameOutageMs = 60_000;
+
+interface Layout {
+  readonly fullListHint?: string;
+  /** Streams that may have lost messages in the same outage share a sentence. */
+  readonly groupsGaps?: boolean;
+}
+
 /** The summary with which every result ends. Pure. */
 export const lossReportParts = (
   { back, onlyInBackup, inNoBackup }: PlainLossReport,
-  fullListHint = "",
+  { fullListHint = "", groupsGaps = false }: Layout = {},
 ): readonly ReportPart[] => [
   { title: "Restored", items: backItems(back) },
   { title: "Not restored (still in a backup)", items: inBackupItems(onlyInBackup, fullListHint) },
-  { title: "Unrecoverable", items: gapItems(inNoBackup) },
+  { title: "Unrecoverable", items: gapItems(inNoBackup, groupsGaps) },
 ];
 
 /** The same for a terminal. Pure. */
 export const lossReportLines = (report: PlainLossReport): readonly string[] =>
-  lossReportParts(report, ` Use ${Flag.json} for the full list.`).flatMap(({ title, items }) => [
-    items.length === 0 ? `${title}: none` : `${title}:`,
-    ...items.flatMap(({ text, command }) => [`  ${text}`, ...(command ? [`    ${command}`] : [])]),
-  ]);
+  lossReportParts(report, { fullListHint: ` Use ${Flag.json} for the full list.`, groupsGaps: true }).flatMap(
+    ({ title, items }) => [
+      items.length === 0 ? `${title}: none` : `${title}:`,
+      ...items.flatMap(({ text, command }) => [`  ${text}`, ...(command ? [`    ${command}`] : [])]),
+    ],
+  );
 
 const nameOf = ({ account, stream }: Pick<DataBack, "account" | "stream">): string =>
   account ? `${account}/${stream}` : stream;
@@ -61,13 +72,15 @@ function inBackupItems(all: readonly PlainDataInBackup[], fullListHint: string):
   // What sets the exit code or keeps an alarm open must not be among those that are cut off.
   const urgency = ({ isWanted, isOpen }: PlainDataInBackup): number => (isWanted ? 2 : 0) + Number(isOpen);
   others.sort((a, b) => urgency(b) - urgency(a));
+  // Only the operator can decide which value of a key is right, so no bucket is cut off either.
+  const shown = others.filter(({ reason }, index) => index < shownStreams || reason === "rewritten");
   const site = others.find((one) => one.site)?.site;
-  const more = [...new Set(others.slice(shownStreams).map(nameOf))];
+  const more = [...new Set(others.filter((data) => !shown.includes(data)).map(nameOf))];
   return [
     ...(failed.length > 0
       ? [{ text: `${shortNameList(failed.map(nameOf))}: not restored (see above for the reason).` }]
       : []),
-    ...others.slice(0, shownStreams).flatMap((one) => {
+    ...shown.flatMap((one) => {
       const [what, toGet] = inBackupSentences(one);
       const text = `${nameOf(one)}: ${what}.${one.isOpen ? ` ${reminderText(one)}` : ""}`;
       const copy = one.copyCommand
@@ -153,18 +166,16 @@ function inBackupSentences({
         "If this was unintended, run",
       ];
     case "rewritten": {
-      const shown = names.slice(0, 5).map(visibleText);
-      const rest = (count ?? 0) - shown.length;
-      const list = shown.length > 0 ? ` (${nameList(rest > 0 ? [...shown, `${groupDigits(rest)} more`] : shown)})` : "";
+      const list = names.length > 0 ? ` (${countedNameList(names.map(visibleText), count ?? 0)})` : "";
       const values = count === 1 ? "value" : "values";
       const outcome = isFromIncident
         ? `${amount}${list} got the ${values} written between two losses`
         : `kept the current ${values} of ${amount}${list}`;
       return [
-        `${outcome}. The previous ${values} ${are} in ${place}`,
+        outcome,
         isOfWholeBucket
-          ? `To revert all ${unit}s to that backup and delete newer ${unit}s`
-          : `To restore the previous ${values}`,
+          ? `To revert all ${unit}s to ${place} and delete newer ${unit}s`
+          : `To restore the ${values} in ${place}`,
       ];
     }
     case "replaced":
@@ -184,7 +195,7 @@ function inBackupSentences({
   }
 }
 
-function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
+function gapItems(all: readonly DataGap[], groupsGaps: boolean): readonly ReportItem[] {
   const unsaved = all.filter(({ hasNoBackup }) => hasNoBackup);
   const remark = all.some(({ isOfDirectory }) => isOfDirectory)
     ? [{ text: "Only this directory was checked. If you also back up to a repository, it may contain more messages." }]
@@ -197,7 +208,7 @@ function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
   return [
     ...perStream(unsaved, unsavedText),
     ...perStream(certain, gapText),
-    ...perStream(possible, gapText),
+    ...(groupsGaps && isOneOutage(possible) ? sharedItem(possible) : perStream(possible, gapText)),
     ...perStream(
       all.filter(({ isDuringSwap }) => isDuringSwap),
       (gap) => `${swapGapText(gap)}.`,
@@ -206,13 +217,30 @@ function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
   ];
 }
 
+function isOneOutage(gaps: readonly DataGap[]): boolean {
+  const [first] = gaps;
+  if (!first || gaps.length > shownStreams) return false;
+  const isNear = (a: string | null, b: string | null): boolean =>
+    a === b || Math.abs(Date.parse(a ?? "") - Date.parse(b ?? "")) <= sameOutageMs;
+  return gaps.every(({ from, until }) => isNear(from, first.from) && isNear(until, first.until));
+}
+
+const sharedItem = (gaps: readonly DataGap[]): readonly ReportItem[] => [
+  { text: `${[...new Set(gaps.map(nameOf))].join(", ")}: ${gapText(coveringGap(gaps))}` },
+];
+
 /** A few streams get a line each. Many share one, with the window that covers them all. */
 function perStream(gaps: readonly DataGap[], text: (gap: DataGap) => string): readonly ReportItem[] {
   if (gaps.length <= shownStreams) return gaps.map((one) => ({ text: `${nameOf(one)}: ${text(one)}` }));
+  const all = coveringGap(gaps);
+  return [{ text: `${all.stream}: ${text(all)}` }];
+}
+
+function coveringGap(gaps: readonly DataGap[]): DataGap {
   const byTime = (a: string, b: string): number => Date.parse(a) - Date.parse(b);
   const froms = gaps.flatMap(({ from }) => from ?? []).sort(byTime);
   const known = sum(gaps.map(({ messages, atLeast }) => messages ?? atLeast ?? 0));
-  const all: DataGap = {
+  return {
     stream: countText(new Set(gaps.map(nameOf)).size, "stream"),
     from: froms.length < gaps.length ? null : (froms[0] as string),
     until: gaps
@@ -223,7 +251,6 @@ function perStream(gaps: readonly DataGap[], text: (gap: DataGap) => string): re
     atLeast: known,
     endsAtRestore: gaps.some(({ endsAtRestore }) => endsAtRestore) || undefined,
   };
-  return [{ text: `${all.stream}: ${text(all)}` }];
 }
 
 /** "3 messages", "at least 3 messages", or undefined if not one is known. */

@@ -6,7 +6,8 @@ import { createConsumer } from "../../../test/support/stream-setup.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { isCorruptMirror } from "../../jetstream/copies/corrupt-mirror.ts";
 import { Accidents } from "../choose/find-accidents.ts";
-import { mergePlanText } from "./report/merge-report.ts";
+import { mergePlanLines } from "./report/merge-report.ts";
+import { block } from "./report/plan-lines.ts";
 
 it("merges the origin of a corrupt mirror, and prints a remedy that restores the mirror", async () => {
   await using site = await CopiedOrders.start("2.11");
@@ -51,7 +52,7 @@ it("merges the origin of a corrupt mirror, and prints a remedy that restores the
 
   await api.deleteStream("M");
   const { plan } = await site.restored("M", merge);
-  const text = mergePlanText(plan, plan.merge ?? assert.fail());
+  const text = block(mergePlanLines(plan, plan.merge ?? assert.fail()));
   assert.match(text, /"reader".*\n.*copies from its origin again may be delivered twice/);
   assert.doesNotMatch(text, /No messages will be delivered twice/);
   for (const name of ["O", "M"]) await site.holds(name, [...old, ...recent]);

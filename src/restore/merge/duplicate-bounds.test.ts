@@ -5,7 +5,8 @@ import { createConsumer, purgeStream } from "../../../test/support/stream-setup.
 import { testedCases, testedVersions } from "../../../test/support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
-import { mergePlanText } from "./report/merge-report.ts";
+import { mergePlanLines } from "./report/merge-report.ts";
+import { block } from "./report/plan-lines.ts";
 
 // From 2.15 on, a source skips renumbered messages that it has already copied.
 for (const version of testedVersions(["2.14"], "2.11")) {
@@ -46,7 +47,7 @@ for (const version of testedVersions(["2.14"], "2.11")) {
         const duplicates = (await scene.consumeAll("worker", 27)).filter((text) => received.includes(text));
         assert.equal(duplicates.length, 24);
         assert.match(
-          mergePlanText(result.plan, mergeOf(result)),
+          block(mergePlanLines(result.plan, mergeOf(result))),
           /Up to 24 messages may be delivered twice\.\n.*rolled back or recreated/,
         );
       });
@@ -64,7 +65,7 @@ for (const version of testedVersions(["2.14"], "2.11")) {
       const result = await site.restored(scene.name, { ifExists: "merge", repository: site.repository });
       assert.deepEqual(await scene.consumeAll("worker", 10), received);
       assert.match(
-        mergePlanText(result.plan, mergeOf(result)),
+        block(mergePlanLines(result.plan, mergeOf(result))),
         /Up to 10 messages may be delivered twice.*More duplicates are possible/s,
       );
     });
@@ -85,7 +86,7 @@ for (const version of testedVersions(["2.14"], "2.11")) {
 
       const result = await site.restored(scene.name, { ...merge, snapshot: early });
       assert.deepEqual(await scene.consumeAll("worker", 12), [...received, ...later]);
-      assert.match(mergePlanText(result.plan, mergeOf(result)), /Up to 12 messages may be delivered twice/);
+      assert.match(block(mergePlanLines(result.plan, mergeOf(result))), /Up to 12 messages may be delivered twice/);
     });
 
     it("MG-60: include an aggregate stream that the same run leaves as it is", async () => {

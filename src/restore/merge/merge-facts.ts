@@ -6,6 +6,7 @@ import type { Merge } from "../../source/merge/merge-histories.ts";
 import type { Context } from "../../system/context.ts";
 import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { Elsewhere } from "../plan/external-copies.ts";
+import type { Remark } from "../plan/remarks.ts";
 import type { RestoreOptions } from "../plan/restore-plan.ts";
 import type { EarlierAppends } from "./append/earlier-appends.ts";
 import type { PlannedMoves } from "./consumers/read-moves.ts";
@@ -81,7 +82,7 @@ export interface MergeFacts {
   /** The merge that an earlier run left unfinished. Undefined if this run has deleted the stream itself. */
   readonly interrupted: UnfinishedMerge | undefined;
   /** How a swap would affect workers and controllers. */
-  readonly warnings: { readonly workers: readonly string[]; readonly controllers: readonly string[] };
+  readonly warnings: { readonly workers: readonly Remark[]; readonly controllers: readonly string[] };
   /** Milliseconds since 1970. */
   readonly now: number;
   /** The server's clock minus this host's, in ms. */

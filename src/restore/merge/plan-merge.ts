@@ -12,6 +12,7 @@ import { withMirrorAheadCheck } from "../plan/mirror-ahead.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { prepareRestore, withContent } from "../plan/prepare-restore.ts";
 import { keptForCopiesWarnings, publisherWarnings, queueOriginWarnings } from "../plan/receiving-streams.ts";
+import { remarkText, withRemarkCodes } from "../plan/remarks.ts";
 import type { MergePlan, Refusal, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { asTight } from "../plan/share-quota.ts";
 import { uncompressedBytes } from "../plan/store-compression.ts";
@@ -247,7 +248,11 @@ function planWithSwap(draft: Draft, prepared: PreparedRestore): RestorePlan {
   const refusals = swapRefusals(draft, prepared);
   const changes = [...plan.changes];
   if (live && situation.followsOrigin) changes.push(followsOriginText(configBeforeFlags));
-  return { ...plan, changes, warnings, refusals, action: refusals.length > 0 ? "refuse" : plan.action, merge: summary };
+  const action = refusals.length > 0 ? "refuse" : plan.action;
+  return withRemarkCodes(
+    { ...plan, changes, warnings, refusals, action, merge: summary },
+    draft.facts.warnings.workers,
+  );
 }
 
 function swapWarnings(
@@ -259,7 +264,7 @@ function swapWarnings(
   const size = { messages: archive.messages, bytes: uncompressedBytes(archive) };
   const warnings = [
     ...mergeWarnings({ merge: additions, live, config: configAfterFlags, unfinished: earlierRun, version }),
-    ...facts.warnings.workers,
+    ...facts.warnings.workers.map(remarkText),
     ...fullWarnings(plan.config, size, followsLiveMessages(additions, resultingStream)),
     ...facts.warnings.controllers,
   ];

@@ -10,8 +10,10 @@ export type RemarkCode =
   | "max-payload"
   | "message-ttl"
   | "ordered-consumers"
+  | "paused-clients"
   | "redeliveries"
   | "replaced-messages"
+  | "stalled-workers"
   | "uncompressed"
   | "work-queue";
 
@@ -22,6 +24,8 @@ export interface CodedRemark {
   readonly text: string;
   /** Every fact of `text` that is specific to this stream. */
   readonly detail: string;
+  /** It asks nothing of the operator in this run, so the command line prints it only with `--verbose`. */
+  readonly isDetail?: boolean | undefined;
 }
 
 /** A plain string is shared only by streams that have exactly the same one. */
@@ -47,6 +51,10 @@ export function withRemarkCodes<Holder extends object>(holder: Holder, remarks: 
   const coded = remarks.filter((remark) => typeof remark !== "string");
   return coded.length === 0 ? holder : { ...holder, [codes]: [...codedRemarks(holder), ...coded] };
 }
+
+/** The warnings of a plan, each with its code if it has one. Pure. */
+export const warningsOf = (plan: { readonly warnings: readonly string[] }): Remark[] =>
+  resolveRemarks(plan.warnings, codedRemarks(plan));
 
 /** The remarks with these texts, each with its code if it has one in `coded`. Pure. */
 export const resolveRemarks = (texts: readonly string[], coded: readonly CodedRemark[]): Remark[] =>

@@ -19,6 +19,9 @@ export interface Room {
 /** A server with less room than this is full whatever a restore does, so it is not worth a test. */
 export const smallRoomBytes = 256 * 1024;
 
+/** Nobody is asked to check a disk for less than this. */
+export const notableRoomBytes = 16 * 1024 * 1024;
+
 /** The room for a swap, and for putting the old stream back. Pure. */
 export function roomForSwap(version: ServerVersion, { config, state }: StreamInfo, facts: ArchiveFacts): Room {
   const bytes = facts.bytes ?? facts.decodedBytes;
@@ -50,7 +53,9 @@ export function roomWarnings(
   facts: ArchiveFacts,
 ): readonly Remark[] {
   const { grows, stages } = roomForSwap(api.hostVersion, live, facts);
-  const text = roomText(grows + stages, live.config, api.topology === "cluster");
+  const bytes = grows + stages;
+  const text = roomText(bytes, live.config, api.topology === "cluster");
   if (!text) return [];
-  return [live.config.storage === "memory" ? text : { code: "disk-space", text, detail: formatBytes(grows + stages) }];
+  if (live.config.storage === "memory") return [text];
+  return [{ code: "disk-space", text, detail: formatBytes(bytes), isDetail: bytes < notableRoomBytes }];
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { remarkText } from "./remarks.ts";
 import { workerWarnings } from "./workers-in-use.ts";
 
 const api = { request: async () => ({}) } as unknown as JetStreamApi;
@@ -17,7 +18,7 @@ const consumer = (name: string, state: object = {}, config: object = {}): Consum
 
 async function restartWarnings(...consumers: readonly ConsumerInfo[]): Promise<readonly string[]> {
   const warnings = await workerWarnings(api, { name: "S" } as StreamConfig, consumers);
-  return warnings.filter((warning) => warning.includes("restart"));
+  return warnings.map(remarkText).filter((warning) => warning.includes("restart"));
 }
 
 describe("the restart warning in the plan of a swap", () => {

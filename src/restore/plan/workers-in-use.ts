@@ -7,6 +7,7 @@ import { timings } from "../../jetstream/timings.ts";
 import { currentDate } from "../../system/context.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
 import { isOrdered } from "./plan-consumers.ts";
+import type { Remark } from "./remarks.ts";
 
 /** A worker that is busy with its last batch has no pull waiting. */
 const recentMs = 60_000;
@@ -61,11 +62,11 @@ export async function workerWarnings(
   api: JetStreamApi,
   config: StreamConfig,
   consumers: readonly ConsumerInfo[],
-): Promise<string[]> {
+): Promise<Remark[]> {
   const stream = config.name;
   const names = withWorkers(consumers, currentDate().getTime());
   if (names.length === 0) return [];
-  const whose = `clients of ${formatConsumerNames(names.map((name) => ({ name })))}`;
+  const inUse = formatConsumerNames(names.map((name) => ({ name })));
   const [first] = withWaitingPulls(consumers);
   // The server refuses an empty request.
   const mayUpdate =
@@ -77,15 +78,25 @@ export async function workerWarnings(
   const pullConsumers = consumersInUse(consumers, currentDate().getTime());
   const expiring = pullConsumers.filter((one) => !canBeKept(one, config));
   const limit = "Raise the stream's consumer_limits.inactive_threshold to 1 min first";
+  const pulling = formatConsumerNames(pullConsumers);
+  const pause: Remark = {
+    code: "paused-clients",
+    text: `clients of ${inUse} may pause for about a minute`,
+    detail: inUse,
+    // The warning about a restart implies it.
+    isDetail: pullConsumers.length === names.length,
+  };
+  // Some pull clients do not resume by themselves, and the server does not tell which library a client uses.
+  const restart: Remark = {
+    code: "stalled-workers",
+    text: `restart workers of ${pulling} that stall for over a minute`,
+    detail: pulling,
+  };
   return [
     mayUpdate
-      ? `${whose} may pause for about a minute`
-      : `${whose} may stall until they are restarted, because this user has no permission to update consumers`,
-    ...(mayUpdate && pullConsumers.length > 0
-      ? [
-          `some pull clients do not resume by themselves. Be ready to restart the workers of ${formatConsumerNames(pullConsumers)}`,
-        ]
-      : []),
+      ? pause
+      : `clients of ${inUse} may stall until they are restarted, because this user has no permission to update consumers`,
+    ...(mayUpdate && pullConsumers.length > 0 ? [restart] : []),
     ...(expiring.length > 0
       ? [`the server may delete ${formatConsumerNames(expiring)} before a client reconnects. ${limit}`]
       : []),

@@ -57,7 +57,7 @@ describe("what a swap says about workers", () => {
       faults: [],
       notes: [
         'a client resumed reading from consumer "work"',
-        'no client has resumed reading from consumer "polls" yet; check again in a minute',
+        'no client of consumer "polls" has resumed yet; check again in a minute',
         'did not wait for clients of paused consumer "rests"',
       ],
     });

@@ -40,7 +40,7 @@ export function classifyWorkers(all: readonly SeenWorkers[], { isTimeUp }: { rea
     faults: (groups.stuck ?? []).map(stuckFault),
     notes: [
       ...note(groups.back, (names) => `a client resumed reading from ${names}`),
-      ...note(groups.unseen, (names) => `no client has resumed reading from ${names} yet; check again in a minute`),
+      ...note(groups.unseen, (names) => `no client of ${names} has resumed yet; check again in a minute`),
       ...note(groups.paused, (names) => `did not wait for clients of paused ${names}`),
       ...note(
         groups.seemBack,

@@ -17,7 +17,10 @@ it("MG-41: the plan gives the bytes, and the test leaves nothing behind for a us
   const undo = ["undo", "S", "--user", "careful", "--password", "x"];
   const written: string[] = [];
   stage.nc.subscribe("$JS.API.STREAM.>", { callback: (_error, { subject }) => void written.push(subject) });
-  assert.match(await stage.expect(2, "undo", "S"), /Cannot check free disk space\. Make sure \d.* [KM]iB is available/);
+  assert.match(
+    await stage.expect(2, "undo", "S", "--verbose"),
+    /Cannot check free disk space\. Make sure \d.* [KM]iB is available/,
+  );
   assert.deepEqual(
     written.filter((subject) => /CREATE|RESTORE/.test(subject)),
     [],

@@ -40,26 +40,37 @@ const numberOf = (digits: string): number => Number(digits.replaceAll(",", ""));
 const sumOf = (text: string, pattern: RegExp): number =>
   [...text.matchAll(pattern)].reduce((sum, [, digits = ""]) => sum + numberOf(digits), 0);
 
-const mayRepeat = /up to ([\d,]+) (?:other )?messages? (?:may be delivered )?twice/gi;
-const willRepeat = /([\d,]+) messages? will be redelivered/g;
+const duplicates = /Consumer "([^"]+)"(?:(?!Consumer ").)*?([\d,]+|no) duplicates?\b/gs;
 
-/** How many messages a command says may or will be delivered again. Its result corrects the plan's certain number. */
+/** How many messages a command says may be delivered again. Its result corrects the plan's count for a consumer. */
 export function repeatsIn(output: string): number {
   const [plan = "", ...results] = output.split(/^Done in /m);
-  return sumOf(output, mayRepeat) + Math.max(sumOf(plan, willRepeat), sumOf(results.join(), willRepeat));
+  const countsIn = (text: string): (readonly [consumer: string, count: number])[] =>
+    Array.from(text.matchAll(duplicates), ([, name = "", count = ""]) => [name, count === "no" ? 0 : numberOf(count)]);
+  const planned = countsIn(plan);
+  // Consumers of several streams may share a name, so a correction replaces the highest count below it.
+  for (const [name, count] of countsIn(results.join("\n"))) {
+    const lower = planned.filter((entry) => entry[0] === name && entry[1] < count).sort((a, b) => b[1] - a[1])[0];
+    if (lower) planned.splice(planned.indexOf(lower), 1, [name, count]);
+  }
+  return planned.reduce((sum, [, count]) => sum + count, 0) + sumOf(output, mayRepeat) + sumOf(plan, willRepeat);
 }
+
+/** The wording of the summary of many streams, and of `cluster apply`. */
+const mayRepeat = /up to ([\d,]+) (?:other )?messages? (?:may be delivered )?twice/gi;
+const willRepeat = /([\d,]+) messages? will be redelivered/g;
 
 const timeOf = (text = ""): number => Date.parse(`${text.replace(" ", "T")}Z`);
 
 const gapPattern =
-  /^ {2}(\S+): (?:lost ([\d,]+) messages? written )?.*(?:between |cannot be restored \()(\S+ \S+) UTC (?:and|to) (\S+ \S+) UTC/gm;
+  /^ {2}(\S+(?:, \S+)*): (?:lost ([\d,]+) messages? written )?.*(?:between |cannot be restored \()(\S+ \S+) UTC (?:and|to) (\S+ \S+) UTC/gm;
 
 const replacedPattern = /^ {2}(\S+): ([\d,]+) messages? from the replaced stream/gm;
 
 /** What a result says is lost of a stream, or given up by a replacement. Times are cut to whole seconds. */
 export function gapsIn(text: string, stream: string): readonly Gap[] {
   const found = (pattern: RegExp): RegExpExecArray[] =>
-    [...text.matchAll(pattern)].filter(([, name]) => name === stream);
+    [...text.matchAll(pattern)].filter(([, names = ""]) => names.split(", ").includes(stream));
   return [
     ...found(gapPattern).map(([, , count, from, until]) => ({
       from: timeOf(from),

@@ -89,7 +89,7 @@ const timeOf = (text = ""): number => Date.parse(`${text.replace(" ", "T")}Z`);
 /** What would be lost without a disk is a warning, and no report. Times are cut to whole seconds. */
 const gapPatterns: readonly (readonly [RegExp, (stream: string, ...found: string[]) => Gap])[] = [
   [
-    /APP\/(\w+): .* (?:written between |cannot be restored \()(\S+ \S+) UTC (?:and|to) (\S+ \S+) UTC/g,
+    /APP\/(\w+)(?=(?:, \S+)*: .* (?:written between |cannot be restored \()(\S+ \S+) UTC (?:and|to) (\S+ \S+) UTC)/g,
     (stream, from, until) => ({ stream, from: timeOf(from), until: timeOf(until) + 1_000 }),
   ],
   [

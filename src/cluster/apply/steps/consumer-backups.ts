@@ -10,6 +10,7 @@ import { watchOf } from "../../../restore/job/await-workers.ts";
 import { deliveryLines, goneLine, moveText } from "../../../restore/merge/report/move-lines.ts";
 import type { ConsumerUndo } from "../../../restore/plan/choices.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
+import { warningsOf } from "../../../restore/plan/remarks.ts";
 import { restoreFromRepository } from "../../../restore/restore-from-repository.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { warningMark } from "../recovery-request.ts";
@@ -59,7 +60,7 @@ export class ConsumerBackups {
         shared: { log: context.restoreLog },
         tool: context.tool,
         agree: async (plans) => {
-          for (const text of plans.flatMap(({ warnings }) => warnings)) context.warn?.(text);
+          for (const warning of plans.flatMap(warningsOf)) context.warn?.(warning);
           return true;
         },
       },

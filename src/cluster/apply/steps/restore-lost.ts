@@ -17,6 +17,7 @@ import { replicasChange } from "../../../restore/plan/apply-placement.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
+import { warningsOf } from "../../../restore/plan/remarks.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { releaseOrigins } from "../../../restore/swap/keep-at-origins.ts";
@@ -185,7 +186,7 @@ async function runEngine(
     tool: context.tool,
     agree: async (plans) => {
       const swaps = plans.filter(({ merge }) => merge && merge.found !== "missing");
-      for (const text of swaps.flatMap(({ warnings }) => warnings)) context.warn?.(text);
+      for (const warning of swaps.flatMap(warningsOf)) context.warn?.(warning);
       return true;
     },
   });

@@ -10,6 +10,7 @@ import type { StreamRestoreResult } from "../../../restore/job/restore-result.ts
 import type { SwapJournal } from "../../../restore/journal/swap-journal.ts";
 import type { WatchedStream } from "../../../restore/plan/await-watches.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
+import type { Remark } from "../../../restore/plan/remarks.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { RestoreEvent, SourcesRequest } from "../../../restore/restore-sources.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
@@ -68,7 +69,7 @@ export interface StepContext extends Context {
   /** Reports progress. */
   readonly say: (text: string) => void;
   /** Warns the operator, in advance, of an effect on applications. */
-  readonly warn?: ((text: string) => void) | undefined;
+  readonly warn?: ((warning: Remark) => void) | undefined;
 }
 
 /** What was learned while a step was carried out. The next probe shows whether it took effect. */

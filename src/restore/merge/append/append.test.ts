@@ -69,7 +69,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       const said = await stage.expect(0, ...append("A")).finally(() => publisher.stop());
       assert.match(
         said,
-        /31 messages will be restored.*new sequence numbers and timestamps.*Nats-Rollup headers are removed/s,
+        /Nats-Rollup headers are removed.*31 messages will be restored.*new sequence numbers and timestamps/s,
       );
       assert.deepEqual(
         publisher.sent.filter(({ seq }) => seq === 0),
@@ -102,7 +102,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await stage.expect(16, "backup", "LOST");
       assert.match(
         await stage.expect(0, "restore", "latest", "LOST", "--if-exists", "merge", "--append", "--yes"),
-        /"all" (will be|was) recreated.*an append does not restore consumer "fresh"/s,
+        /an append does not restore consumer "fresh".*"all" \(recreated\)/s,
       );
       await eventually(async () => assert.equal((await jsRequest(stage.nc, "CONSUMER.INFO.LOST.all")).num_pending, 8));
     });
@@ -145,8 +145,8 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
         await read("newer", 0);
         await purgeStream(stage.nc, "TWICE", { filter: "TWICE.old" });
         const said = await stage.expect(0, ...append("TWICE"), "--dry-run");
-        assert.match(said, /"gap" [^"]*Up to (9|10) messages may be delivered twice/);
-        assert.match(said, /"newer" [^"]*Up to 10 messages may be delivered twice/);
+        assert.match(said, /"gap": .*up to (9|10) duplicates/);
+        assert.match(said, /"newer": .*up to 10 duplicates/);
       },
     );
 
@@ -158,7 +158,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await sleep(500);
       assert.match(
         await stage.expect(0, "undo", "B", "--yes"),
-        /300 messages will be restored.*earlier append: 1,200/s,
+        /earlier append: 1,200.*300 messages will be restored/s,
       );
       for (const again of [append("B"), ["undo", "B", "--no-append", "--yes"], ["undo", "B", "--at", moment, "--yes"]])
         assert.match(await stage.expect(0, ...again), /no messages to restore/);

@@ -2,7 +2,7 @@ import { Flag } from "../../../hints/flag.ts";
 import type { MergedConsumer } from "../../../source/merge/merge-consumers.ts";
 import { type GoBackReason, maxPending } from "../../../source/merge/rewind-reason.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
-import { caution, type PlanLine } from "./plan-lines.ts";
+import { caution, details, inSection, inTwoLengths, type PlanLine } from "./plan-lines.ts";
 
 /** So many consumers get lines of their own. */
 const shownConsumers = 8;
@@ -55,44 +55,87 @@ function shown<Line>(
 }
 
 interface LineOptions {
-  readonly isDone?: boolean;
   /** The stream will copy from its origins what it had lost since the backup. No bound includes those messages. */
   readonly copiesAgain?: boolean;
 }
 
-function planLine(consumer: MergedConsumer, { isDone, copiesAgain }: LineOptions): PlanLine {
+function planLine(consumer: MergedConsumer, { copiesAgain }: LineOptions): PlanLine {
   const { name, from, gets, redelivered, goesBack, liveRepeats } = consumer;
-  const be = isDone ? "was" : "will be";
-  const who = `Consumer "${name}"${from === "backup" ? ` ${be} recreated and` : ""}`;
+  const who = `Consumer "${name}"${from === "backup" ? " will be recreated and" : ""}`;
   const duplicates = doubtsOf(consumer);
   const lines = [`${who} will receive ${gets === 0 ? "no restored messages" : countText(gets, "restored message")}.`];
-  const details: string[] = [];
-  if (goesBack) details.push(...goBackLines(`The consumer ${be} rewound`, goesBack));
+  const effects: string[] = [];
+  if (goesBack) effects.push(...goBackLines("The consumer will be rewound", goesBack));
   if (duplicates > 0)
-    details.push(`Up to ${countText(duplicates, goesBack ? "other message" : "message")} may be delivered twice.`);
-  else if (!goesBack && !copiesAgain) details.push("No messages will be delivered twice.");
-  if (copiesAgain) details.push("Messages that the stream copies from its origin again may be delivered twice.");
+    effects.push(`Up to ${countText(duplicates, goesBack ? "other message" : "message")} may be delivered twice.`);
+  else if (!goesBack && !copiesAgain) effects.push("No messages will be delivered twice.");
+  if (copiesAgain) effects.push("Messages that the stream copies from its origin again may be delivered twice.");
   if (liveRepeats)
-    details.push("Acknowledged messages may be redelivered if the consumer was rolled back or recreated.");
+    effects.push("Acknowledged messages may be redelivered if the consumer was rolled back or recreated.");
   if (goesBack && mayBeReordered(consumer))
-    details.push(
+    effects.push(
       "If the consumer catches up before the stream is rebuilt, restored messages will arrive after newer messages instead.",
     );
-  if (!goesBack && redelivered) details.push("Restored messages will arrive after newer messages.");
+  if (!goesBack && redelivered) effects.push("Restored messages will arrive after newer messages.");
   const hasSideEffects = duplicates > 0 || Boolean(goesBack || copiesAgain || liveRepeats || redelivered);
-  return caution([...lines, ...details].join("\n  "), hasSideEffects);
+  return caution([...lines, ...effects].join("\n  "), hasSideEffects);
 }
 
+/** It has no tense, so a result can tell whether the plan has said the same. */
+function briefLine({ name, from, gets, twice, goesBack }: MergedConsumer, { copiesAgain }: LineOptions): string {
+  const changes = [...(from === "backup" ? ["recreated"] : []), ...(goesBack ? ["rewound"] : [])];
+  const who = `Consumer "${name}"${changes.length > 0 ? ` (${changes.join(", ")})` : ""}`;
+  const restored = gets === 0 ? "no restored messages" : countText(gets, "restored message");
+  const bound = twice === 0 ? "no duplicates" : `up to ${countText(twice, "duplicate")}`;
+  return `${who}: ${restored}, ${bound}${copiesAgain ? " apart from messages that the stream copies from its origin again" : ""}.`;
+}
+
+const isOutOfOrder = ({ redelivered, goesBack }: MergedConsumer): boolean => Boolean(redelivered) && !goesBack;
+
+const briefOrderOffer = `Restored messages will arrive after newer ones, unless you pass ${Flag.keepOrder}.`;
+
 /** Describes the effect of a merge on the consumers of one stream. Pure. */
-export const consumerLines = (consumers: readonly MergedConsumer[], options: LineOptions): PlanLine[] => [
-  ...shown(consumers, (consumer) => [planLine(consumer, options)]),
-  ...(consumers.some(mayBeReordered) ? [caution(orderOffer)] : []),
-];
+export const consumerLines = (consumers: readonly MergedConsumer[], options: LineOptions): PlanLine[] =>
+  inSection(
+    "consumers",
+    inTwoLengths({
+      brief: [
+        ...shown(consumers, (consumer) => [briefLine(consumer, options)]),
+        ...(consumers.some(isOutOfOrder) ? [briefOrderOffer] : []),
+      ],
+      full: [
+        ...shown(consumers, (consumer) => [planLine(consumer, options)]),
+        ...(consumers.some(mayBeReordered) ? [caution(orderOffer)] : []),
+      ],
+    }),
+  );
+
+/**
+ * Workers keep running after the plan, so a swap may repeat more messages than `planned` said, or choose another order.
+ * The brief lines state only such differences. Pure.
+ */
+export function consumerOutcomeLines(
+  consumers: readonly MergedConsumer[],
+  planned: readonly MergedConsumer[],
+  options: LineOptions,
+): PlanLine[] {
+  const plannedLines = new Set(planned.map((consumer) => briefLine(consumer, options)));
+  const changed = consumers.filter((consumer) => !plannedLines.has(briefLine(consumer, options)));
+  const isNewlyReordered = consumers.some(isOutOfOrder) && !planned.some(isOutOfOrder);
+  const brief = [
+    ...shown(changed, (consumer) => [briefLine(consumer, options)]),
+    ...(isNewlyReordered ? ["Restored messages will arrive after newer messages."] : []),
+  ];
+  return inSection("consumers", inTwoLengths({ brief, full: orderResultLines(consumers) }));
+}
 
 /** A plan counts duplicates from the current positions, and workers keep moving those until the swap. Pure. */
 export const runningWorkersLines = (consumers: readonly MergedConsumer[]): PlanLine[] =>
   consumers.some(({ from }) => from !== "backup")
-    ? [caution("More duplicates are possible if consumers keep running until the stream is rebuilt.")]
+    ? inSection(
+        "consumers",
+        details([caution("More duplicates are possible if consumers keep running until the stream is rebuilt.")]),
+      )
     : [];
 
 /** Which consumers a swap has set back, and which get redeliveries. Pure. */
@@ -119,16 +162,22 @@ export function manyConsumersLines(consumers: readonly MergedConsumer[]): PlanLi
   const isExact = back.every((one) => one.isExact);
   const doubts = consumers.reduce((sum, one) => sum + doubtsOf(one), 0);
   const reordered = consumers.filter(mayBeReordered).length;
-  return [
-    ...(back.length > 0
-      ? [`${countText(back.length, "consumer")} will be rewound, so ${againText(repeats, isExact)}.`]
-      : []),
-    ...[...new Set(back.map(({ because }) => because))].map((because) => `Reason for rewinding: ${reasons[because]}.`),
-    ...(doubts > 0
-      ? [`Up to ${countText(doubts, back.length > 0 ? "other message" : "message")} may be delivered twice.`]
-      : []),
-    ...(reordered > 0
-      ? [`${countText(reordered, "consumer")} will receive restored messages after newer messages.`, orderOffer]
-      : []),
-  ].map((text) => caution(text));
+  const cautions = (applies: boolean, text: string): PlanLine[] => (applies ? [caution(text)] : []);
+  const causes = [...new Set(back.map(({ because }) => because))];
+  return inSection("consumers", [
+    ...cautions(
+      back.length > 0,
+      `${countText(back.length, "consumer")} will be rewound, so ${againText(repeats, isExact)}.`,
+    ),
+    ...details(causes.map((because) => caution(`Reason for rewinding: ${reasons[because]}.`))),
+    ...cautions(
+      doubts > 0,
+      `Up to ${countText(doubts, back.length > 0 ? "other message" : "message")} may be delivered twice.`,
+    ),
+    ...cautions(
+      reordered > 0,
+      `${countText(reordered, "consumer")} will receive restored messages after newer messages.`,
+    ),
+    ...cautions(reordered > 0, orderOffer),
+  ]);
 }

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { KeysPlan, PlannedKey } from "../../plan/keys-plan.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
-import { keysPlanLines, keysPlanText } from "./keys-report.ts";
+import { keysPlanLines } from "./keys-report.ts";
+import { block, selectLines } from "./plan-lines.ts";
 
 const at = (time: string): string => `2027-01-01T${time}.000000000Z`;
 const value = { writtenAt: at("09:00:00"), bytes: 1023 * 1024 };
@@ -23,7 +24,7 @@ describe("the plan of a KV undo", () => {
       { key: "purged", action: "bring-back", revision: 0, value },
       { key: "new", action: "delete", revision: 9, changedAt: at("12:00:00") },
     ]);
-    assert.deepEqual(keysPlanText(noRemarks, plan).split("\n").slice(1, -2), [
+    assert.deepEqual(block(keysPlanLines(noRemarks, plan)).split("\n").slice(1, -2), [
       "  2 keys will be reverted:",
       "    Key                      Last changed (UTC)   Reverts to",
       "    b.name.of.more.than.23.characters",
@@ -43,14 +44,14 @@ describe("the plan of a KV undo", () => {
   const many = planOf([...accident, reverted("z.good", "15:30:00")]);
 
   it("lists a later write first among many, and gives the times of the keys that it omits", () => {
-    const text = keysPlanText(noRemarks, many);
+    const text = block(keysPlanLines(noRemarks, many));
     assert.match(text, /Reverts to\n +z\.good +2027-01-01 15:30:00 /);
     assert.match(text, /^ +and 16 more \(changed 2027-01-01 10:05:10 to 2027-01-01 10:05:25 UTC\)\n +Use --json/m);
     assert.equal(many.keys[0]?.key, "a10", "the plan stays sorted by name");
   });
 
   it("does the same in the short form of the web UI", () => {
-    const line = String(keysPlanLines(noRemarks, many, true)[1]);
+    const line = selectLines(keysPlanLines(noRemarks, many, true), "full")[1]?.text ?? "";
     assert.match(line, /^41 keys will be reverted: z\.good \(changed 2027-01-01 15:30:00 UTC\), a49 /);
     assert.match(line, / and 36 more \(changed 2027-01-01 10:05:10 to 2027-01-01 10:05:45 UTC\)\.$/);
   });

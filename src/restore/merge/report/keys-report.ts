@@ -1,12 +1,20 @@
 import { Flag } from "../../../hints/flag.ts";
-import { capitalized, countText, formatBytes, groupDigits, nameList, timeText } from "../../../text/text.ts";
+import {
+  capitalized,
+  countedNameList,
+  countText,
+  formatBytes,
+  groupDigits,
+  nameList,
+  timeText,
+} from "../../../text/text.ts";
 import { visibleText } from "../../../text/visible-text.ts";
 import { formatSeconds } from "../../../time/duration.ts";
-import { faultLines } from "../../plan/fault.ts";
 import { entryWord, isWrite, type KeysOutcome, type KeysPlan, type PlannedKey } from "../../plan/keys-plan.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
-import { block, caution, type PlanLine, warning } from "./plan-lines.ts";
+import { caution, details, detailsUnless, inSection, inTwoLengths, type PlanLine, warning } from "./plan-lines.ts";
+import { aftermathLines } from "./result-lines.ts";
 
 /** So many keys of each group get a line. */
 const shownKeys = 25;
@@ -16,6 +24,10 @@ const widestName = 28;
 const widestNameInTable = 23;
 /** So many keys of each group are named in a short plan. */
 const namedKeys = 5;
+/** A brief plan with more keys than this sums them up. */
+const fewKeys = 4;
+/** Changes that are further apart than this are not taken for one accident. */
+const pauseMs = 60_000;
 
 const headings: Readonly<Record<PlannedKey["action"], string>> = {
   "change-back": "will be reverted",
@@ -28,7 +40,18 @@ const headings: Readonly<Record<PlannedKey["action"], string>> = {
 const nameOf = ({ kind, stream }: KeysPlan): string =>
   `${kind === "objects" ? "Object store" : "KV bucket"} "${stream}"`;
 
-export const keysPlanText = (plan: RestorePlan, keys: KeysPlan): string => block(keysPlanLines(plan, keys));
+/**
+ * Names the keys that keep a value other than the one from before the loss. Only the operator knows whether each is a
+ * good write or the default of an application that found its bucket empty, so no known name is omitted. Pure.
+ */
+export function keptValueWarnings({ rewritten, kind }: KeysPlan): string[] {
+  if (!rewritten) return [];
+  const { count, names } = rewritten;
+  const list = countedNameList(names.map(visibleText), count);
+  return [
+    `${countText(count, entryWord(kind))} will keep ${count === 1 ? "its current value" : "their current values"}, not the backup's: ${list}`,
+  ];
+}
 
 /** What would be written into a bucket, after a heading. `isShort`: the keys that are written get no lines of their own. */
 export function keysPlanLines({ changes, warnings }: RestorePlan, plan: KeysPlan, isShort = false): PlanLine[] {
@@ -41,11 +64,18 @@ export function keysPlanLines({ changes, warnings }: RestorePlan, plan: KeysPlan
     const title = `${count(some.length)} ${heading}:`;
     const overwrites = some.some((key) => isWrite(key) && key.changedAt !== undefined);
     if (overwrites) some.sort(byLatestChange);
-    const text =
-      !isShort || action === "impossible"
-        ? [title, ...(overwrites ? changeTable(some, plan) : keyLines(some, detailOf))].join("\n")
-        : `${title} ${keyNames(some)}.`;
-    return caution(text, action !== "change-back" && action !== "bring-back");
+    const table = (rows: number): string =>
+      [title, ...(overwrites ? changeTable(some, plan, rows) : keyLines(some, detailOf))].join("\n");
+    const isImpossible = action === "impossible";
+    const full = isShort && !isImpossible ? `${title} ${keyNames(some)}.` : table(shownKeys);
+    const later = overwrites ? countLaterChanges(some) : 0;
+    const listHint = overwrites && some.length > namedKeys ? ` Use ${Flag.json} for the full list.` : "";
+    const summary = later > 0 ? table(Math.min(later, shownKeys)) : `${title} ${briefKeyNames(some)}.${listHint}`;
+    const lines = inTwoLengths({
+      brief: [isImpossible || keys.length <= fewKeys ? full : summary],
+      full: [caution(full, action !== "change-back" && action !== "bring-back")],
+    });
+    return inSection(some.every(isWrite) ? "change" : "loss", lines);
   });
   const whyKept = plan.isForeign
     ? "the bucket has unrelated entries, which may be older than the backup"
@@ -59,31 +89,45 @@ export function keysPlanLines({ changes, warnings }: RestorePlan, plan: KeysPlan
     nameOf(plan) + head,
     ...groups,
     ...(revision && !isShort ? [`Value of revision ${revision.sequence}: ${revision.preview}`] : []),
-    ...(unchanged > 0 ? [unchangedText] : []),
-    ...(newer > 0 ? [`${count(newer)} will be skipped (${whyKept}).`] : []),
-    ...(hasWrites ? ["The bucket will stay online. Watchers will see each write as a new revision."] : []),
+    ...detailsUnless(!hasWrites, unchanged > 0 ? [unchangedText] : []),
+    ...detailsUnless(
+      plan.isForeign === true || newer > (plan.rewritten?.count ?? 0),
+      newer > 0 ? [`${count(newer)} will be skipped (${whyKept}).`] : [],
+    ),
+    ...details(hasWrites ? ["The bucket will stay online. Watchers will see each write as a new revision."] : []),
     ...changes.map((change) => `change: ${change}`),
-    ...warnings.map(warning),
+    ...[...keptValueWarnings(plan), ...warnings].map(warning),
   ];
 }
 
-/** What was written. */
-export function keysResultText(plan: KeysPlan, outcome: KeysOutcome, done: ExecutedRestore): string {
+/** What was written, after a heading. Pure. */
+export function keysResultLines(plan: KeysPlan, outcome: KeysOutcome, done: ExecutedRestore): PlanLine[] {
   const { changedBack, broughtBack, deleted, left } = outcome;
   const written = countText(changedBack + broughtBack + deleted, entryWord(plan.kind));
   const parts = Object.entries({ reverted: changedBack, restored: broughtBack, deleted })
     .filter(([, count]) => count > 0)
     .map(([what, count]) => `${groupDigits(count)} ${what}`);
-  return block([
-    `Wrote ${written} to "${plan.stream}" in ${formatSeconds(done.seconds)}.`,
-    ...(parts.length > 0 ? [`${nameList(parts)}.`] : []),
-    ...(left.length > 0 ? [`Skipped ${countText(left.length, entryWord(plan.kind))}:`] : []),
+  const skipped = [
+    `Skipped ${countText(left.length, entryWord(plan.kind))}:`,
     ...keyLines(left, ({ reason }) => reason),
-    ...faultLines(done.outcome),
-    ...done.outcome.notes.map((note) => `note: ${note}`),
-    ...(done.safety ? [`Saved the previous state in ${done.safety}`] : []),
-    ...(done.safetySnapshot ? [`Saved the previous state as snapshot ${done.safetySnapshot}.`] : []),
-  ]);
+  ];
+  return [
+    `Wrote ${written} to "${plan.stream}" in ${formatSeconds(done.seconds)}.`,
+    ...details(parts.length > 0 ? [`${nameList(parts)}.`] : []),
+    ...inSection("loss", left.length > 0 ? skipped : []),
+    ...aftermathLines(done),
+  ];
+}
+
+/** How many keys were changed after the earliest burst of changes. They must be sorted by {@link byLatestChange}. */
+function countLaterChanges(keys: readonly PlannedKey[]): number {
+  const times = keys.flatMap(({ changedAt }) => (changedAt ? Date.parse(changedAt) : []));
+  return times.findLastIndex((time, index) => time - (times[index + 1] ?? time) > pauseMs) + 1;
+}
+
+function briefKeyNames(keys: readonly PlannedKey[]): string {
+  const names = keys.slice(0, namedKeys).map(({ key }) => visibleText(key));
+  return countedNameList(names, keys.length) + changedText(keys);
 }
 
 /** The latest changes are the likeliest to be good writes from after the accident, so a shortened list starts with them. */
@@ -107,9 +151,9 @@ function keyNames(keys: readonly PlannedKey[]): string {
 }
 
 /** When each key was last changed, beside the value that replaces that change. */
-function changeTable(keys: readonly PlannedKey[], { kind }: KeysPlan): string[] {
+function changeTable(keys: readonly PlannedKey[], { kind }: KeysPlan, maxRows: number): string[] {
   const header = [capitalized(entryWord(kind)), "Last changed (UTC)", keys[0]?.value ? "Reverts to" : ""] as const;
-  const rows = keys.slice(0, shownKeys).map(({ key, changedAt, value }) => {
+  const rows = keys.slice(0, maxRows).map(({ key, changedAt, value }) => {
     const oldValue = value ? `${withoutZone(timeText(value.writtenAt))} (${formatBytes(value.bytes)})` : "";
     return [visibleText(key), changedAt ? withoutZone(timeText(changedAt)) : "unknown", oldValue] as const;
   });
@@ -119,7 +163,7 @@ function changeTable(keys: readonly PlannedKey[], { kind }: KeysPlan): string[] 
     const start = name.length > width ? `${name}\n  ${" ".repeat(width)}` : name.padEnd(width);
     return `  ${start}  ${changed.padEnd("2027-01-01 00:00:00".length)}  ${oldValue}`.trimEnd();
   });
-  const rest = keys.slice(shownKeys);
+  const rest = keys.slice(maxRows);
   if (rest.length === 0) return lines;
   return [
     ...lines,

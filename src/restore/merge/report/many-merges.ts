@@ -3,8 +3,9 @@ import { spanText } from "../../../time/duration.ts";
 import { codedRemarks } from "../../plan/remarks.ts";
 import type { MergePlan, RestorePlan } from "../../plan/restore-plan.ts";
 import { manyConsumersLines, runningWorkersLines } from "./consumer-lines.ts";
+import { keptValueWarnings } from "./keys-report.ts";
 import { mergeDoubts } from "./merge-report.ts";
-import { caution, type PlanLine } from "./plan-lines.ts";
+import { caution, details, type PlanLine, warning } from "./plan-lines.ts";
 
 /** The plans of more streams than this are summed up. */
 export const fewMerges = 10;
@@ -57,25 +58,43 @@ export function manyMergesLines(plans: readonly RestorePlan[]): readonly PlanLin
   ];
 }
 
-/** What the plans warn of or leave out. Pure. */
-export const manyMergesWarnings = (plans: readonly RestorePlan[]): readonly string[] =>
-  foldedRemarks(plans.map((plan) => [plan.stream, plan.merge ? mergeDoubts(plan, plan.merge) : plan.warnings, plan]));
+/** What the plans warn of or leave out, beginning with the keys that need a decision. Pure. */
+export function manyMergesWarnings(plans: readonly RestorePlan[]): readonly PlanLine[] {
+  const kept = plans.map((plan): StreamRemarks => [plan.stream, plan.keys ? keptValueWarnings(plan.keys) : [], plan]);
+  const doubts = plans.map(
+    (plan): StreamRemarks => [plan.stream, plan.merge ? mergeDoubts(plan, plan.merge) : plan.warnings, plan],
+  );
+  return groupByCode([...kept, ...doubts]).flatMap((group) => {
+    const lines = [warning(foldedText(group))];
+    return areDetails(group) ? details(lines) : lines;
+  });
+}
+
+/** Details of many streams add up, as their needs for disk space do. Pure. */
+export const areDetails = (group: readonly Pick<Coded, "isDetail">[]): boolean =>
+  group.length <= fewMerges && group.every(({ isDetail }) => isDetail);
 
 /** `holder` is the plan or the outcome that has the codes of those remarks that are only text. */
 type StreamRemarks = readonly [stream: string, remarks: readonly (string | Coded)[], holder: object];
-type Coded = { readonly text: string; readonly code: string };
+type Coded = { readonly text: string; readonly code: string; readonly isDetail?: boolean | undefined };
+type RemarkGroup = readonly (Coded & { readonly stream: string })[];
 
 /** Remarks with the same code, or else with the same text, are printed once. Pure. */
-export function foldedRemarks(streams: readonly StreamRemarks[]): readonly string[] {
+export const foldedRemarks = (streams: readonly StreamRemarks[]): readonly string[] =>
+  groupByCode(streams).map(foldedText);
+
+function groupByCode(streams: readonly StreamRemarks[]): RemarkGroup[] {
   const all = streams.flatMap(([stream, remarks, holder]) =>
     remarks.map((remark) => {
       if (typeof remark !== "string") return { ...remark, stream };
       return { code: remark, text: remark, ...codedRemarks(holder).find(({ text }) => text === remark), stream };
     }),
   );
-  return Array.from(Map.groupBy(all, ({ code }) => code).values(), (group) => {
-    const [first, ...similar] = group;
-    if (similar.every(({ text }) => text === first?.text)) return `${namesOf(group)}: ${first?.text}`;
-    return `${first?.stream}: ${first?.text} (similar for ${namesOf(similar)})`;
-  });
+  return [...Map.groupBy(all, ({ code }) => code).values()];
+}
+
+function foldedText(group: RemarkGroup): string {
+  const [first, ...similar] = group;
+  if (similar.every(({ text }) => text === first?.text)) return `${namesOf(group)}: ${first?.text}`;
+  return `${first?.stream}: ${first?.text} (similar for ${namesOf(similar)})`;
 }

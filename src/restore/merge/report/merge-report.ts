@@ -1,27 +1,39 @@
+import { isDeepStrictEqual } from "node:util";
 import { isBucketName } from "../../../archive/read/bucket-content.ts";
 import { sequenceRangeText } from "../../../formats/sequence-text.ts";
 import { Flag } from "../../../hints/flag.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
-import { capitalized, countText, groupDigits } from "../../../text/text.ts";
+import { capitalized, countText, formatBytes, groupDigits } from "../../../text/text.ts";
 import { formatSeconds, spanText } from "../../../time/duration.ts";
 import { formatConsumerNames } from "../../plan/consumer-names.ts";
-import { faultLines } from "../../plan/fault.ts";
 import { tailLines } from "../../plan/plan-tail.ts";
-import { roomText } from "../../plan/required-space.ts";
+import { warningsOf } from "../../plan/remarks.ts";
+import { notableRoomBytes, roomText } from "../../plan/required-space.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
-import { consumerLines, duplicateLines, orderResultLines, runningWorkersLines } from "./consumer-lines.ts";
-import { deliveryLines, goneLine, hasSideEffects, moveText, repeatLines, skippedLine } from "./move-lines.ts";
-import { block, caution, type PlanLine, warning } from "./plan-lines.ts";
+import { consumerLines, consumerOutcomeLines, duplicateLines, runningWorkersLines } from "./consumer-lines.ts";
+import {
+  briefDeliveryLines,
+  deliveryLines,
+  duplicatesText,
+  goneLine,
+  hasSideEffects,
+  moveText,
+  repeatLines,
+  skippedLine,
+} from "./move-lines.ts";
+import { caution, details, detailsUnless, inSection, inTwoLengths, type PlanLine, warning } from "./plan-lines.ts";
+import { aftermathLines } from "./result-lines.ts";
+
+/** From this much downtime on, the plan points to the append. */
+const longDowntimeSeconds = 10;
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
   sequenceRangeText(first, last, groupDigits);
 
-export const mergePlanText = (plan: RestorePlan, merge: MergePlan): string => block(mergePlanLines(plan, merge));
-
 /** What a merge would do to a stream, after a heading. */
 export function mergePlanLines(plan: RestorePlan, merge: MergePlan): PlanLine[] {
-  const { stream, action, changes, warnings } = plan;
+  const { stream, action, changes } = plan;
   const { returning, found } = merge;
   if (merge.moved?.isAlone) return movePlanLines(plan, merge, merge.moved.moves[0]);
   if (action === "skip") return [`Stream "${stream}": no messages to restore.`, ...leftOutLines(merge)];
@@ -39,22 +51,34 @@ export function mergePlanLines(plan: RestorePlan, merge: MergePlan): PlanLine[] 
     ...takenLines(merge),
     ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),
-    ...withoutRoom(merge).map(({ limit }) =>
-      caution(
-        `The skipped messages will not be restored. Unless a consumer still needs them, the data loss will be marked as resolved. To restore them, raise ${limit} first.`,
+    ...inSection(
+      "loss",
+      withoutRoom(merge).map(({ limit }) =>
+        caution(
+          `The skipped messages will not be restored. Unless a consumer still needs them, the data loss will be marked as resolved. To restore them, raise ${limit} first.`,
+        ),
       ),
     ),
-    ...moves.map((move) => caution([`${moveText(move)}.`, ...deliveryLines(move)].join("\n"), hasSideEffects(move))),
+    ...inSection(
+      "consumers",
+      moves.flatMap((move) =>
+        inTwoLengths({
+          brief: [[`${moveText(move)}.`, ...briefDeliveryLines(move)].join("\n")],
+          full: [caution([`${moveText(move)}.`, ...deliveryLines(move)].join("\n"), hasSideEffects(move))],
+        }),
+      ),
+    ),
     ...consumerLines(unmoved(merge), { copiesAgain: copiesAgain(plan, merge) }),
     ...(isAppend ? appendLines : []),
     ...(isAppend || found === "missing" ? [] : swapLines(merge)),
-    ...roomRemarks(plan, merge).map(({ text }) => caution(text)),
+    ...roomLines(plan, merge),
     ...(merge.otherSettings.length > 0
       ? [`These settings differ from the backup and will not be changed: ${merge.otherSettings.join(", ")}.`]
       : []),
     ...changes.map((change) => `change: ${change}`),
-    ...[...generalWarnings(plan, merge), ...warnings].map(warning),
-    ...(merge.mayAppend && !isAppend ? [offer] : []),
+    ...generalWarnings(plan, merge).map(warning),
+    ...warningsOf(plan).map(warning),
+    ...(merge.mayAppend && !isAppend ? offerLines(merge) : []),
   ];
 }
 
@@ -73,7 +97,7 @@ const unmoved = ({ consumers, moved }: MergePlan): MergePlan["consumers"] =>
 
 /** The plan of the undo of one consumer. */
 function movePlanLines(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | undefined): PlanLine[] {
-  const { stream, action, changes, warnings } = plan;
+  const { stream, action, changes } = plan;
   if (action === "skip" || !move) {
     if (move?.gone)
       return [goneLine(move), "Rewinding cannot recover deleted messages, so the consumer will not be changed."];
@@ -90,18 +114,26 @@ function movePlanLines(plan: RestorePlan, merge: MergePlan, move: ConsumerMove |
         `Consumer "${name}" has unacknowledged messages and may receive up to ${countText(twice, "message")} twice.`,
       ),
     ),
-    ...roomRemarks(plan, merge).map(({ text }) => caution(text)),
+    ...roomLines(plan, merge),
   ];
   return [
     `${moveText(move)}:`,
-    caution(deliveryLines(move).join("\n"), hasSideEffects(move)),
-    caution(skippedLine(move), move.skipped > 0),
-    caution(goneLine(move), move.gone > 0),
+    ...inSection(
+      "consumers",
+      inTwoLengths({
+        brief: briefDeliveryLines(move),
+        full: [caution(deliveryLines(move).join("\n"), hasSideEffects(move))],
+      }),
+    ),
+    ...inSection("loss", [
+      ...detailsUnless(move.skipped > 0, [caution(skippedLine(move), move.skipped > 0)]),
+      ...detailsUnless(move.gone > 0, [caution(goneLine(move), move.gone > 0)]),
+    ]),
     ...(merge.way === "reset"
       ? ["The consumer will be reset on the server. Messages and other consumers will not be changed."]
       : swap),
     ...changes.map((change) => `change: ${change}`),
-    ...warnings.map(warning),
+    ...warningsOf(plan).map(warning),
   ];
 }
 
@@ -114,28 +146,55 @@ export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly (stri
     : [...roomRemarks(plan, merge), ...plan.changes, ...generalWarnings(plan, merge), ...plan.warnings]),
 ];
 
-const appendLines = [
-  "Restored messages will be appended with new sequence numbers and timestamps.",
-  caution("All matching consumers and subscribers will receive the restored messages."),
-  "The stream will stay online, and nothing will be deleted.",
-];
+const appendLines = inTwoLengths({
+  brief: ["The messages will be republished with new sequence numbers and timestamps."],
+  full: [
+    "Restored messages will be appended with new sequence numbers and timestamps.",
+    caution("All matching consumers and subscribers will receive the restored messages."),
+    "The stream will stay online, and nothing will be deleted.",
+  ],
+});
 
-const offer = `To avoid downtime, use ${Flag.append} to publish the lost messages to the end of the stream instead.`;
+const offerLines = ({ refusedSeconds }: MergePlan): PlanLine[] =>
+  inTwoLengths({
+    brief:
+      refusedSeconds < longDowntimeSeconds
+        ? []
+        : [`To avoid downtime, use ${Flag.append} (changes sequence numbers and timestamps).`],
+    full: [`To avoid downtime, use ${Flag.append} to publish the lost messages to the end of the stream instead.`],
+  });
 
-const swapLines = ({ refusedSeconds, waiting, consumers }: MergePlan): PlanLine[] => [
-  caution("The stream and its consumers will be deleted and rebuilt."),
-  caution(`Publishes will be rejected for about ${spanText(refusedSeconds * 1000)}, and consumers will wait.`),
-  ...runningWorkersLines(consumers),
-  ...(waiting.length > 0
-    ? [
-        `Pending pull requests on ${formatConsumerNames(waiting.map((name) => ({ name })))} must finish first, which can take 30 s.`,
-      ]
-    : []),
-];
+function swapLines({ refusedSeconds, waiting, consumers }: MergePlan): PlanLine[] {
+  const rejected = `Publishes will be rejected for about ${spanText(refusedSeconds * 1000)}`;
+  const pulling = formatConsumerNames(waiting.map((name) => ({ name })));
+  return inTwoLengths({
+    brief: [`${rejected} while the stream is rebuilt.`],
+    full: [
+      caution("The stream and its consumers will be deleted and rebuilt."),
+      caution(`${rejected}, and consumers will wait.`),
+      ...runningWorkersLines(consumers),
+      ...(waiting.length > 0 ? [`Pending pull requests on ${pulling} must finish first, which can take 30 s.`] : []),
+    ],
+  });
+}
+
+/** Memory needs no request to the operator, because the swap checks it. */
+function roomLines(plan: RestorePlan, merge: MergePlan): PlanLine[] {
+  const { roomBytes, isClustered } = merge;
+  const needsCheck = roomBytes >= notableRoomBytes && plan.config.storage !== "memory";
+  const size = formatBytes(roomBytes);
+  const text = `make sure ${size} of disk space is available on ${isClustered ? "each server" : "the server"}`;
+  return inTwoLengths({
+    brief: needsCheck ? [warning({ code: "disk-space", text, detail: size })] : [],
+    full: roomRemarks(plan, merge).map((remark) => caution(remark.text)),
+  });
+}
 
 function roomRemarks({ config }: RestorePlan, { roomBytes, isClustered }: MergePlan): Remark[] {
   const text = roomText(roomBytes, config, isClustered);
-  return text ? [{ text: `${capitalized(text)}.`, code: "room", isWarning: false }] : [];
+  return text
+    ? [{ text: `${capitalized(text)}.`, code: "room", isWarning: false, isDetail: roomBytes < notableRoomBytes }]
+    : [];
 }
 
 /** What the plan's fields say, and people have to be told. */
@@ -157,9 +216,9 @@ function generalWarnings(
   ];
 }
 
-/** What a merge did. `isPlanShown`: what the plan said need not be repeated. */
-export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanShown: boolean): string {
-  const { plan, seconds, info, refusedSeconds, outcome, safety, safetySnapshot } = done;
+/** What a merge did, after a heading. `planned`: the plan that was shown, which the brief lines do not repeat. Pure. */
+export function mergeResultLines(done: ExecutedRestore, merge: MergePlan, planned?: MergePlan): PlanLine[] {
+  const { plan, seconds, info, refusedSeconds } = done;
   const { messages } = merge.returning;
   const isAppend = merge.way === "append";
 
@@ -170,31 +229,34 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     messages > 0
       ? `Restored ${countText(messages, "message")} to stream "${plan.stream}"${total}`
       : `Stream "${plan.stream}" contains ${countText(info.state.messages, "message")}`;
-  const moves = (merge.moved?.moves ?? []).flatMap((move) => [`${moveText(move, true)}.`, ...repeatLines(move)]);
-  const head = (merge.moved?.isAlone && moves.shift()) || `${result}.`;
-  return block([
-    `Done in ${formatSeconds(seconds)}. ${head}`,
-    ...moves,
-    ...takenLines(merge),
+  const moves = merge.moved?.moves ?? [];
+  const [alone] = merge.moved?.isAlone ? moves : [];
+  const moveLines = moves.flatMap((move) => [
+    ...(move === alone ? [] : [`${moveText(move, true)}.`]),
+    ...inTwoLengths({ brief: correctedDuplicates(move, planned), full: repeatLines(move) }),
+  ]);
+  const isRenumberedAsPlanned = isDeepStrictEqual(merge.renumbered, planned?.renumbered);
+  return [
+    `Done in ${formatSeconds(seconds)}. ${alone ? moveText(alone, true) : result}.`,
+    ...moveLines,
+    ...details(takenLines(merge)),
     ...(isAppend
-      ? ["The restored messages were appended. The stream stayed online, and nothing was deleted."]
-      : staying),
-    // Workers go on after the plan, so the swap may have had to choose another way.
-    ...(isPlanShown
-      ? orderResultLines(merge.consumers)
-      : [
-          ...leftOutLines(merge),
-          ...consumerLines(unmoved(merge), { isDone: true, copiesAgain: copiesAgain(plan, merge) }),
-        ]),
+      ? details(["The restored messages were appended. The stream stayed online, and nothing was deleted."])
+      : detailsUnless(merge.renumbered !== null && !isRenumberedAsPlanned, staying)),
+    ...consumerOutcomeLines(unmoved(merge), planned?.consumers ?? [], { copiesAgain: copiesAgain(plan, merge) }),
     ...(refusedSeconds === undefined || isAppend
       ? []
-      : [`Publishes were rejected for ${formatSeconds(refusedSeconds)}.`]),
-    ...(isPlanShown ? [] : [...generalWarnings(plan, merge), ...plan.warnings].map(warning)),
-    ...faultLines(outcome),
-    ...outcome.notes.map((note) => `note: ${note}`),
-    ...(safety ? [`Saved the previous state in ${safety}`] : []),
-    ...(safetySnapshot ? [`Saved the previous state as snapshot ${safetySnapshot}.`] : []),
-  ]);
+      : details([`Publishes were rejected for ${formatSeconds(refusedSeconds)}.`])),
+    ...aftermathLines(done),
+  ];
+}
+
+function correctedDuplicates(move: ConsumerMove, planned: MergePlan | undefined): string[] {
+  const { moves = [], isAlone } = planned?.moved ?? {};
+  // The plan of a consumer's undo describes only the first move.
+  const plannedMove = (isAlone ? moves.slice(0, 1) : moves).find(({ name }) => name === move.name);
+  const text = duplicatesText(move);
+  return plannedMove && duplicatesText(plannedMove) === text ? [] : [`Consumer "${move.name}" will receive ${text}.`];
 }
 
 /** What is left out although it may still be wanted. */
@@ -220,10 +282,10 @@ function stayingLines(
   if (!renumbered) return [keptLine];
   const moved = countText(renumbered.messages, "message");
   const target = `${sequencesText(renumbered)} (shifted up by ${groupDigits(renumbered.by)})`;
-  return [
-    keptLine,
-    isDone ? `Renumbered ${moved} to ${target}.` : caution(`${moved} will be renumbered to ${target}.`),
-  ];
+  if (isDone) return [keptLine, `Renumbered ${moved} to ${target}.`];
+  const full = [keptLine, caution(`${moved} will be renumbered to ${target}.`)];
+  if (renumbered.messages !== staying) return full;
+  return inTwoLengths({ brief: [`${kept} will be kept and renumbered to ${sequencesText(renumbered)}.`], full });
 }
 
 const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: MessageSpan) => string>> = {
@@ -244,6 +306,7 @@ interface Remark {
   readonly text: string;
   readonly code: string;
   readonly isWarning: boolean;
+  readonly isDetail?: boolean;
 }
 
 /** Explains which messages a merge does not restore. */
@@ -263,13 +326,16 @@ function leftOutRemarks({ removedAgain, inNoBackup, consumed, leftOut }: MergePl
     remarks.push({ text, code: "consumed", isWarning: false });
   }
   if (inNoBackup) {
-    const text = `cannot restore ${countText(inNoBackup, "message")} published between the backup and the data loss`;
+    const text = `cannot restore ${countText(inNoBackup, "message")} that no backup contains`;
     remarks.push({ text, code: "in-no-backup", isWarning: true });
   }
   return remarks;
 }
 
 const leftOutLines = (merge: MergePlan): PlanLine[] =>
-  leftOutRemarks(merge).map(({ text, code, isWarning }) =>
-    isWarning ? warning(text) : caution(text, code === "consumed"),
+  inSection(
+    "loss",
+    leftOutRemarks(merge).map(({ text, code, isWarning }) =>
+      isWarning ? warning(text) : caution(text, code === "consumed"),
+    ),
   );

@@ -47,6 +47,22 @@ export function deliveryLines(move: ConsumerMove): string[] {
   ];
 }
 
+/** The same with one count of duplicates. Pure. */
+export function briefDeliveryLines(move: ConsumerMove): string[] {
+  const { missed, isEstimate, kept } = move;
+  const missedText = missed > 0 ? `${amount(missed, isEstimate, "missed message")}, with ` : "";
+  return [
+    `The consumer will receive ${missedText}${duplicatesText(move)}.`,
+    ...(missed > 0 && kept?.pending.length
+      ? [`Missed messages will arrive after newer ones, unless you pass ${Flag.keepOrder}.`]
+      : []),
+  ];
+}
+
+/** Pure. */
+export const duplicatesText = ({ again, unsure, isEstimate }: ConsumerMove): string =>
+  again + unsure === 0 ? "no duplicates" : amount(again + unsure, isEstimate || unsure > 0, "duplicate");
+
 /** Whether the consumer will get duplicates, or messages out of order. Pure. */
 export const hasSideEffects = ({ again, unsure, missed, kept }: ConsumerMove): boolean =>
   again + unsure > 0 || (missed > 0 && Boolean(kept?.pending.length));

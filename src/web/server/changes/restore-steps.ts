@@ -1,8 +1,8 @@
 import { Flag } from "../../../hints/flag.ts";
 import { safetyHoldEnd } from "../../../repository/retention/holds.ts";
-import { keysPlanLines, keysResultText } from "../../../restore/merge/report/keys-report.ts";
-import { mergePlanLines, mergeResultText } from "../../../restore/merge/report/merge-report.ts";
-import { lineText, type PlanLine, warning } from "../../../restore/merge/report/plan-lines.ts";
+import { keysPlanLines, keysResultLines } from "../../../restore/merge/report/keys-report.ts";
+import { mergePlanLines, mergeResultLines } from "../../../restore/merge/report/merge-report.ts";
+import { block, lineText, type PlanLine, selectLines, warning } from "../../../restore/merge/report/plan-lines.ts";
 import { entryWord, type KeysPlan } from "../../../restore/plan/keys-plan.ts";
 import { renameChange } from "../../../restore/plan/plan-config.ts";
 import { tailLines } from "../../../restore/plan/plan-tail.ts";
@@ -18,10 +18,12 @@ const linesOf = (text: string): readonly string[] =>
 type PlanDescription = Pick<RestorePlanDocument, "steps" | "warnings" | "revision">;
 
 /** Sets the cautions apart. A continued line is joined, because its details are ambiguous alone. Pure. */
-export const splitLines = (lines: readonly PlanLine[]): PlanDescription => ({
-  steps: lines.flatMap((line) => (typeof line === "string" ? linesOf(line).join(" ") : [])),
-  warnings: lines.flatMap((line) => (typeof line === "string" ? [] : linesOf(line.text).join(" "))),
-});
+export function splitLines(lines: readonly PlanLine[]): PlanDescription {
+  const all = selectLines(lines, "full");
+  const texts = (areCautions: boolean): string[] =>
+    all.flatMap(({ text, isCaution = false }) => (isCaution === areCautions ? linesOf(text).join(" ") : []));
+  return { steps: texts(false), warnings: texts(true) };
+}
 
 /** What will happen, a line each. `original`: the stream's name in the backup. Pure. */
 export function describePlan(plan: RestorePlan, account: string, original = plan.stream): PlanDescription {
@@ -121,8 +123,9 @@ export const resultLines = (sentences: readonly string[]): string =>
 export function resultText(done: ExecutedRestore): string {
   const { plan, info, outcome, safetySnapshot } = done;
   const expiry = safetySnapshot ? [`The safety backup is kept until ${timeText(safetyHoldEnd(safetySnapshot))}.`] : [];
-  if (plan.keys && done.keys) return resultLines([...linesOf(keysResultText(plan.keys, done.keys, done)), ...expiry]);
-  if (plan.merge) return resultLines([...linesOf(mergeResultText(done, plan.merge, true)), ...expiry]);
+  if (plan.keys && done.keys)
+    return resultLines([...linesOf(block(keysResultLines(plan.keys, done.keys, done))), ...expiry]);
+  if (plan.merge) return resultLines([...linesOf(block(mergeResultLines(done, plan.merge))), ...expiry]);
   const { messages } = info.state;
   return resultLines([
     `Restored ${countText(messages, "message")} to ${info.config.name}.`,

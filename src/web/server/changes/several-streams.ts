@@ -1,6 +1,5 @@
 import { RelightError } from "../../../errors.ts";
 import { fewMerges, manyMergesLines, manyMergesWarnings } from "../../../restore/merge/report/many-merges.ts";
-import { warning } from "../../../restore/merge/report/plan-lines.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { countText, nameList, shortNameList } from "../../../text/text.ts";
@@ -37,7 +36,7 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
         text: `${countText(more, "more error")} not shown`,
         hint: "Run the restore from the command line to list all errors.",
       });
-    return { refusals, ...splitLines([...manyMergesLines(plans), ...manyMergesWarnings(plans).map(warning)]) };
+    return { refusals, ...splitLines([...manyMergesLines(plans), ...manyMergesWarnings(plans)]) };
   }
   const what = (plan: RestorePlan): string => {
     const isSkipped = plan.action === "skip" && !plan.keys && !plan.merge?.removedAgain.length;
