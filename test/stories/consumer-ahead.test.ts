@@ -82,7 +82,7 @@ for (const version of testedCases(["2.12"], "2.10")) {
       const { stdout } = await scene.relight(0, "undo", "ORDERS", "--yes");
       assert.deepEqual(await scene.consumeAll("ship", 10), scene.sent.slice(20, 30));
       const [, command = ""] =
-        /note: cannot verify that consumer "ship".*: relight (undo .*)/.exec(stdout) ?? [];
+        /note: consumer "ship" may have skipped .* from sequence 31 on.*: relight (undo .*)/.exec(stdout) ?? [];
       const words = command.replaceAll("'", "").split(" ");
       const replay = await runRelight(story.server.directory, [...words, "--yes"]);
       assert.match(replay.stdout, /will receive 53 duplicates/, replay.stderr);

@@ -63,7 +63,7 @@ export async function appendToStream(
   });
 
   const { info } = appended;
-  const notes = [...appended.notes, ...planned.notes, ...(await shared.record(info))];
+  const notes = [...appended.notes, ...planned.notes.map(({ text }) => text), ...(await shared.record(info))];
   if (saved.snapshot) notes.push(...(await backUpAfterAppend(job, info)));
   const findings = joinFindings([rollback, saved, { notes, faults: [...append.faults, ...appended.faults] }]);
   const outcome = { mismatches: [], consumers: [], arrived: 0, ...findings };

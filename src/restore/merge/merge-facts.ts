@@ -10,6 +10,7 @@ import type { Remark } from "../plan/remarks.ts";
 import type { RestoreOptions } from "../plan/restore-plan.ts";
 import type { EarlierAppends } from "./append/earlier-appends.ts";
 import type { PlannedMoves } from "./consumers/read-moves.ts";
+import type { ConsumerNote } from "./consumers/unverified-consumers.ts";
 import type { MergeSituation } from "./decide-merge.ts";
 import type { LiveHistory } from "./live-history.ts";
 import type { MergeSteps } from "./merge-steps.ts";
@@ -48,7 +49,7 @@ export interface MergeFacts {
   readonly difference: Merge;
   readonly moved: PlannedMoves | undefined;
   /** For the result. Their commands apply only once the merge has finished. */
-  readonly notes: readonly string[];
+  readonly notes: readonly ConsumerNote[];
   /** The stream's configuration before any flag changes it. */
   readonly currentConfig: StreamConfig;
   /** The same with the flags that decide how many messages fit. */

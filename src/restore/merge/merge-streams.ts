@@ -26,6 +26,7 @@ import { appendToStream } from "./append-to-stream.ts";
 import { withAppendOffer } from "./choose-merge-method.ts";
 import { compareAhead } from "./compare-ahead.ts";
 import { resetConsumer, withSwapOffer } from "./consumers/reset-consumer.ts";
+import { remainingNotes } from "./consumers/unverified-consumers.ts";
 import { countMerged } from "./count-merged.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { endsLoss, lacksOnlyExpired, type MergeEnd, mergedStream } from "./merged-stream.ts";
@@ -237,7 +238,7 @@ export class StreamMerges implements Work {
       planned = approved;
       done = { ...done, ...placeFields(savedEarly), plan: { ...approved.prepared.plan, expected: done.plan.expected } };
     }
-    const notes = [...done.outcome.notes, ...planned.notes];
+    const notes = [...done.outcome.notes, ...remainingNotes(planned.notes, done.plan.merge)];
     await this.#endSwap(planned, done, notes);
     this.#job.restored.set(stream, done.plan.expected.streamLastSequence);
     return { stream, status: "restored", plan: done.plan, done: { ...done, outcome: { ...done.outcome, notes } } };

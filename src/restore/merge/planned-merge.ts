@@ -6,6 +6,7 @@ import type { BegunSwap, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { PlannedAppend } from "./append/plan-append.ts";
+import type { ConsumerNote } from "./consumers/unverified-consumers.ts";
 import type { MergeDecision } from "./decide-merge.ts";
 import type { LiveHistory } from "./live-history.ts";
 import type { MergeCheck } from "./merge-check.ts";
@@ -20,7 +21,7 @@ export interface PlannedMerge extends BegunSwap {
   /** Set if the server resets one consumer, in place of a swap. */
   readonly reset?: ConsumerMove | undefined;
   /** For the result. Their commands apply only once the merge has finished. */
-  readonly notes: readonly string[];
+  readonly notes: readonly ConsumerNote[];
   /** An earlier append has left its journal on the server. */
   readonly hasReceipts: boolean;
   /** Undefined if there is none, or only what a killed merge left half-made. */

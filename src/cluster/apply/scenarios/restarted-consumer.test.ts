@@ -41,7 +41,7 @@ for (const version of testedVersions(["2.12"], "2.10")) {
       const run = await runRelight(on.directory, words);
       assert.equal(run.code, 0, run.stdout + run.stderr);
       assert.match(run.stdout, /Up to 10 messages may be delivered twice to consumer "worker"/);
-      assert.doesNotMatch(run.stdout, /was ahead|cannot verify/);
+      assert.doesNotMatch(run.stdout, /was ahead|may have skipped/);
       assert.deepEqual(await after.consumeAll("worker", 10), oldTexts.slice(20));
     });
   });

@@ -191,7 +191,7 @@ describe("the result of a restore", () => {
       removedAgain: [],
       fromCopies: [],
     } as unknown as MergePlan);
-    const notes = ["a detail", unverifiedNote("APP/ONE", { name: "bill", backup: "2026-01-01T00:00:00.000Z" })];
+    const notes = ["a detail", unverifiedNote("APP/ONE", { name: "bill", backup: "2026-01-01T00:00:00.000Z" }, 31)];
     const done = { outcome: { consumers: [], notes }, seconds: 1, info: { state: { messages: 40, last_seq: 40 } } };
     const result = { ...success({ merge, warnings: [], changes: [] }), status: "restored", done };
     const evidence = restoreEvidenceOrThrow(result as unknown as StreamRestoreResult, "b");

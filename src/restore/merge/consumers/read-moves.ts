@@ -13,7 +13,7 @@ import { mayLoseMemoryStorage } from "../../plan/consumer-positions.ts";
 import type { LiveHistory } from "../live-history.ts";
 import { type MoveContext, type PlannedMove, planMove } from "./plan-move.ts";
 import { type SeenRecord, skippingConsumers } from "./skipping-consumers.ts";
-import { findUnverifiedConsumers, unmovableNote, unverifiedNote } from "./unverified-consumers.ts";
+import { type ConsumerNote, findUnverifiedConsumers, unmovableNote, unverifiedNote } from "./unverified-consumers.ts";
 
 export interface PlannedMoves extends ConsumerMoves {
   /** `none`: the consumer that the operator has named needs no move. */
@@ -107,7 +107,7 @@ async function findSkipping({ live, backups }: MovesInput, now: Date): Promise<r
 export async function readUnverifiedNotes(
   { merge, live, backups, version }: MovesInput,
   moves: ConsumerMoves["moves"],
-): Promise<readonly string[]> {
+): Promise<readonly ConsumerNote[]> {
   const { last: shift, firstMoved } = merge.alignment.newer;
   const consumers = live.reported.filter(({ name }) => !moves.some((move) => move.name === name));
   // The backups of another site or stream describe other consumers.
@@ -123,13 +123,19 @@ export async function readUnverifiedNotes(
     consumers,
     sequences: live.sequences,
     firstReused,
-    backups: await Array.fromAsync(sources, readBackupRecord),
+    backups: await Array.fromAsync(sources, async (source) => ({
+      ...(await readBackupRecord(source)),
+      isAfterLoss: source.state.relation === "after",
+    })),
   });
+  const firstNewSequence = firstReused + shift;
   return unverified.map((doubted) => {
     const consumer = consumers.find(({ name }) => name === doubted.name);
-    return consumer && mayLoseMemoryStorage(consumer.config, live.info.config, version)
-      ? unmovableNote(entry.stream, consumer, firstReused + shift)
-      : unverifiedNote(keyOf(entry), doubted);
+    const text =
+      consumer && mayLoseMemoryStorage(consumer.config, live.info.config, version)
+        ? unmovableNote(entry.stream, consumer, firstNewSequence)
+        : unverifiedNote(keyOf(entry), doubted, firstNewSequence);
+    return { consumer: doubted.name, text };
   });
 }
 

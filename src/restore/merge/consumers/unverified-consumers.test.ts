@@ -3,8 +3,9 @@ import { describe, it } from "node:test";
 import { sketchConsumer as consumer, sketchTime as time } from "../../../../test/support/sketch-consumer.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamState } from "../../../jetstream/api-types.ts";
+import type { MergePlan } from "../../plan/restore-plan.ts";
 import type { SeenRecord } from "./skipping-consumers.ts";
-import { findUnverifiedConsumers, type ReusedSequences } from "./unverified-consumers.ts";
+import { findUnverifiedConsumers, type ReusedSequences, remainingNotes } from "./unverified-consumers.ts";
 
 const backupAt = (minute: number, position: number): SeenRecord => ({
   record: { consumers: [consumer({ position })], state: {} as StreamState },
@@ -40,5 +41,53 @@ describe("the consumers that may have skipped messages after a rollback", () => 
   it("exclude one that has restarted together with its stream", () => {
     assert.deepEqual(replayTimes(consumer({ position: 100 }), { firstReused: 1 }), [], "a lost disk in a cluster");
     assert.deepEqual(replayTimes(consumer({ created: 20, position: 260 }), { firstReused: 1 }), [], "a new stream");
+  });
+
+  const afterLoss = (position: number, created?: number) => ({
+    record: { consumers: [consumer({ position, ...(created && { created }) })], state: {} as StreamState },
+    takenAt: time(20),
+    isAfterLoss: true,
+  });
+
+  it("exclude one that a backup after the loss saw before the first new message", () => {
+    const live = consumer({ position: 260 });
+    assert.deepEqual(replayTimes(live, { backups: [backupAt(10, 200), afterLoss(180)] }), []);
+    assert.deepEqual(replayTimes(live, { backups: [backupAt(10, 200), afterLoss(181)] }), [time(10)]);
+  });
+
+  it("exclude one whose restart only a backup after the loss shows", () => {
+    const replayAfter = (position: number): string[] =>
+      replayTimes(consumer({ position: 260 }), { firstReused: 1, backups: [backupAt(10, 200), afterLoss(position)] });
+    assert.deepEqual([replayAfter(50), replayAfter(210)], [[], [time(10)]]);
+  });
+
+  it("exclude one that the application has added to its new stream", () => {
+    const withoutConsumer = { record: { consumers: [], state: {} as StreamState }, takenAt: time(10) };
+    const backups = [withoutConsumer, afterLoss(50, 15)];
+    assert.deepEqual(replayTimes(consumer({ created: 15, position: 260 }), { firstReused: 1, backups }), []);
+  });
+
+  it("exclude a queue's consumer that has only jobs in progress behind it", () => {
+    const busy = {
+      ...consumer({ position: 250 }),
+      delivered: consumer({ position: 253 }).delivered,
+      num_ack_pending: 3,
+    };
+    assert.deepEqual(replayTimes(busy, { sequences: SequenceRanges.from([[251, 260]]) }), []);
+    const withSkippedJobs = SequenceRanges.from([
+      [181, 200],
+      [251, 260],
+    ]);
+    assert.deepEqual(replayTimes(busy, { sequences: withSkippedJobs }), [time(10)]);
+  });
+
+  it("exclude one that the merge rewinds past all new messages", () => {
+    const notes = ["rewound", "partly", "ahead"].map((name) => ({ consumer: name, text: name }));
+    const consumers = [
+      { name: "rewound", goesBack: { isExact: true } },
+      { name: "partly", goesBack: { isExact: false } },
+      { name: "ahead" },
+    ];
+    assert.deepEqual(remainingNotes(notes, { consumers } as unknown as MergePlan), ["partly", "ahead"]);
   });
 });
