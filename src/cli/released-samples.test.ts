@@ -105,20 +105,15 @@ function itReadsSamples(directory: string, { knowsSites }: { readonly knowsSites
   });
 }
 
-describe("what builds before 1.0.0 wrote", () => itReadsSamples("", { knowsSites: false }));
-describe("what release 1.1.0 wrote", () => itReadsSamples("1.1.0/", { knowsSites: true }));
-describe("what release 1.2.0 wrote", () => itReadsSamples("1.2.0/", { knowsSites: true }));
-describe("what release 1.3.0 wrote", () => {
-  itReadsSamples("1.3.0/", { knowsSites: true });
-
+function itReadsRetentionSample(directory: string): void {
   it("a repository with retention per stream restores what was kept, refuses what has expired, and prunes again", async () => {
     await using story = await StoryServer.start("2.14");
     const server = { server: story.server.url, context: false } as const;
-    const expected: SampleSnapshots = JSON.parse(await readFile(releasedSample("1.3.0/retention.json"), "utf8"));
+    const expected: SampleSnapshots = JSON.parse(await readFile(releasedSample(`${directory}retention.json`), "utf8"));
     const ids = Object.keys(expected);
-    await cp(releasedSample("1.3.0/retention"), story.path("copy"), { recursive: true });
+    await cp(releasedSample(`${directory}retention`), story.path("copy"), { recursive: true });
     assert.notDeepEqual(globSync(story.path("copy/packs/trimmed-*")), []);
-    const identity = (await readFile(releasedSample("1.3.0/repository.key"), "utf8")).trim();
+    const identity = (await readFile(releasedSample(`${directory}repository.key`), "utf8")).trim();
     const repository = await openRepository(story.path("copy"), { identities: [identity] });
     const assertKeeps = async (keptLogs: number): Promise<void> => {
       assert.deepEqual(await repository.verify({ readData: true }), []);
@@ -144,4 +139,14 @@ describe("what release 1.3.0 wrote", () => {
     assert.ok((await packBytes(stored.store)) < bytesBefore);
     await assertKeeps(1);
   });
-});
+}
+
+describe("what builds before 1.0.0 wrote", () => itReadsSamples("", { knowsSites: false }));
+describe("what release 1.1.0 wrote", () => itReadsSamples("1.1.0/", { knowsSites: true }));
+describe("what release 1.2.0 wrote", () => itReadsSamples("1.2.0/", { knowsSites: true }));
+for (const release of ["1.3.0", "1.4.0"]) {
+  describe(`what release ${release} wrote`, () => {
+    itReadsSamples(`${release}/`, { knowsSites: true });
+    itReadsRetentionSample(`${release}/`);
+  });
+}

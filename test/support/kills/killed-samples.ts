@@ -125,6 +125,7 @@ export const killedSamples: Readonly<Record<string, KilledSample>> = {
   ...ofRelease("1.1.0"),
   ...ofRelease("1.2.0"),
   ...ofRelease("1.3.0"),
+  ...ofRelease("1.4.0"),
   "recovery-with-ledger": {
     job: "recovery",
     source: "directory",
