@@ -35,7 +35,7 @@ export function formatConfigEntry(entry: Exclude<ConfigEntry, { type: "stream_te
   const file = {
     type: entry.type,
     time: time.toISOString().replace(/\.\d+Z$/, "Z"),
-    configuration: toBase64(bytes),
+    configuration: bytes.toBase64(),
     checksum: bytesToHex(sha256(bytes)),
   };
   return JSON.stringify(file, undefined, 2);
@@ -55,7 +55,7 @@ export function parseConfigEntry(given: Uint8Array, path: string): ConfigEntry {
   }
   let bytes: Uint8Array;
   try {
-    bytes = fromBase64(file.configuration);
+    bytes = Uint8Array.fromBase64(file.configuration);
   } catch (error) {
     throw invalid("the configuration is not valid base64", error);
   }
@@ -100,14 +100,4 @@ export function parseConfigEntry(given: Uint8Array, path: string): ConfigEntry {
         hint: 'Set "type" to "stream" or "consumer" to match the file name.',
       });
   }
-}
-
-function toBase64(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += String.fromCharCode(byte);
-  return btoa(text);
-}
-
-function fromBase64(text: string): Uint8Array {
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }

@@ -116,7 +116,7 @@ export class Obfuscator {
   }
 
   #withoutMap(): Omit<KeyFile, "map"> {
-    return { version: 1, secret: btoa(String.fromCharCode(...this.#secret)) };
+    return { version: 1, secret: this.#secret.toBase64() };
   }
 
   /** Number of replaced values in the key file. */
@@ -281,7 +281,7 @@ export class Obfuscator {
 
 function decodeSecret(text: string): Uint8Array | undefined {
   try {
-    return Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
+    return Uint8Array.fromBase64(text);
   } catch {
     return undefined;
   }

@@ -1,7 +1,6 @@
-/** How JavaScript prints 2^63, the nearest number to Go's largest integer. */
-const rounded = String(2 ** 63);
-const largest = String(2n ** 63n - 1n);
-const textOrNumber = /"(?:[^"\\]|\\.)*"|-?\d+/g;
+/** The nearest number to Go's largest integer. */
+const rounded = 2 ** 63;
+const largest = JSON.rawJSON(String(2n ** 63n - 1n));
 
 /**
  * JSON for a server or the `nats` CLI. Programs write the largest 64-bit integer for "no limit". Reading it rounds it
@@ -9,7 +8,9 @@ const textOrNumber = /"(?:[^"\\]|\\.)*"|-?\d+/g;
  */
 export function serverJson(value: unknown, indent?: number): string {
   const json = JSON.stringify(value, undefined, indent);
-  return json.includes(rounded) ? json.replace(textOrNumber, (token) => (token === rounded ? largest : token)) : json;
+  // A replacer is slow, and rarely needed.
+  if (!json.includes(String(rounded))) return json;
+  return JSON.stringify(value, (_key, field) => (field === rounded ? largest : field), indent);
 }
 
 /** Undefined if the text is not JSON. */

@@ -388,9 +388,4 @@ function withSharedMemory(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuff
   return module;
 }
 
-function wasm(): Uint8Array<ArrayBuffer> {
-  const binary = atob(wasmBase64);
-  const bytes = new Uint8Array(binary.length);
-  for (let index = 0; index < binary.length; index++) bytes[index] = binary.charCodeAt(index);
-  return bytes;
-}
+const wasm = (): Uint8Array<ArrayBuffer> => Uint8Array.fromBase64(wasmBase64);

@@ -98,9 +98,7 @@ async function cleanUp(place: Store): Promise<number> {
 export function withoutNames(text: string, address: string): string {
   const { address: url = address, s3Endpoint = "" } = respelled(address) ?? {};
   const [, bucket, prefix] = /^[^/]+:\/\/([^/]+)\/?(.*?)\/?check-[0-9a-f]{16}/.exec(url) ?? [];
-  const own = [bucket, prefix, URL.parse(s3Endpoint)?.hostname].flatMap((name) =>
-    name ? name.replace(/[^\w]/g, "\\$&") : [],
-  );
+  const own = [bucket, prefix, URL.parse(s3Endpoint)?.hostname].flatMap((name) => (name ? RegExp.escape(name) : []));
   const named = [
     String.raw`\b[a-z][a-z0-9+]*://\S+|\barn:\S+|\S+@\S+`,
     // Hosts, addresses, and the long ids of keys and accounts.

@@ -107,6 +107,5 @@ function LinkedMessage({ id, ...props }: BucketPlace & { readonly id: string; re
 function subjectOf(name: string, kind: StreamDocument["kind"]): string {
   if (kind === "stream") return name;
   if (kind === "bucket") return `$KV.*.${name}`;
-  const bytes = String.fromCharCode(...new TextEncoder().encode(name));
-  return `$O.*.M.${btoa(bytes).replaceAll("+", "-").replaceAll("/", "_")}`;
+  return `$O.*.M.${new TextEncoder().encode(name).toBase64({ alphabet: "base64url" })}`;
 }

@@ -45,8 +45,7 @@ export function PayloadView({ path, message }: { readonly path: string; readonly
   const format = formats.find((candidate) => candidate === chosen) ?? formats[0];
   const content = useMemo(() => {
     if (format !== "Hex") return visiblePayload((format === "JSON" ? json : text) ?? "");
-    const binary = Uint8Array.from(atob(base64 ?? ""), (byte) => byte.charCodeAt(0));
-    return hexDump(text === null ? binary : new TextEncoder().encode(text));
+    return hexDump(text === null ? Uint8Array.fromBase64(base64 ?? "") : new TextEncoder().encode(text));
   }, [format, json, text, base64]);
   const subject = isObject(message) ? "the object's metadata" : `${groupDigits(bytes)} bytes`;
   return (
