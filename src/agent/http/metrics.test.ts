@@ -37,6 +37,12 @@ it("an unknown size and an inactive alarm have no series", async () => {
   assert.doesNotMatch(await scrape(await emptyView()), /^relight_(?:repository_size_bytes|alarm)/m);
 });
 
+it("the metrics of Node leave out the one that needs a sampler", async () => {
+  const text = await scrape(await emptyView());
+  assert.match(text, /^nodejs_eventloop_lag_seconds /m);
+  assert.doesNotMatch(text, /eventloop_utilization/);
+});
+
 it("a tail restore is a warning, alone or as an incident", async () => {
   const tail: RaisedAlarm = {
     id: "a",

@@ -1,4 +1,4 @@
-import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
+import { collectDefaultMetrics, Gauge, Registry } from "@prometheus-io/client";
 import type { Alarm } from "../../maintenance/overview/alarm.ts";
 import { copyReport } from "../../maintenance/overview/facts.ts";
 import { coveredLosses } from "../../maintenance/overview/history-alarms.ts";
@@ -30,6 +30,15 @@ export async function waitingMetrics(
   return { type: registry.contentType, text: await registry.metrics() };
 }
 
+/**
+ * The client's default metrics, without the event loop's utilization. Its sampler cannot be stopped, so each reload
+ * would add a timer that wakes an idle agent ten times a second.
+ */
+function collectNodeMetrics(register: Registry): void {
+  collectDefaultMetrics({ register, eventLoopUtilizationTimeout: 2 ** 31 - 1 });
+  for (const type of ["summary", "histogram"]) register.removeSingleMetric(`nodejs_eventloop_utilization_${type}`);
+}
+
 /** The agent's numbers for Prometheus. Those of streams are computed when they are asked for. */
 export class Metrics {
   readonly registry: Registry;
@@ -53,7 +62,7 @@ export class Metrics {
           collect(this as Gauge<Label>);
         },
       });
-    collectDefaultMetrics({ register: this.registry });
+    collectNodeMetrics(this.registry);
     gauge("agent_working", workingHelp, [], (one) => {
       one.set(isWorking() ? 1 : 0);
     });
@@ -188,7 +197,7 @@ function alarmLabels(alarm: Alarm): Record<(typeof alarmLabelNames)[number], str
   };
 }
 
-/** prom-client escapes only quotes, backslashes and line breaks. */
+/** The client escapes only quotes, backslashes and line breaks. */
 const labelsOf = ({ account, stream }: Pick<Row, "account" | "stream">): Record<"account" | "stream", string> => ({
   account: visibleText(account),
   stream: visibleText(stream),

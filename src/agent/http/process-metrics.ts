@@ -1,4 +1,4 @@
-import { Counter, Gauge, Registry } from "prom-client";
+import { Counter, Gauge, Registry } from "@prometheus-io/client";
 import { type JobName, jobNames } from "../job-context.ts";
 
 /** The metrics that last as long as the process. A configuration reload does not reset them. */

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { Decrypter } from "age-encryption";
+import { Decrypter, generateHybridIdentity, identityToRecipient } from "age-encryption";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { isRelightError } from "../../errors.ts";
 import { Repository } from "../repository.ts";
 import { DiskStore } from "../store/disk/disk-store.ts";
-import { keyKind, lockKeys, newKeyPair, unlockKeys } from "./keys.ts";
+import { encrypterFor, keyKind, lockKeys, newKeyPair, unlockKeys } from "./keys.ts";
 
 describe("the keys of a repository", () => {
   it("RP-20: are stored in a standard age file, which opens with its password and no other", async () => {
@@ -18,6 +18,18 @@ describe("the keys of a repository", () => {
     assert.equal(await unlockKeys(file, { password: "Secret" }), undefined);
     assert.equal(await unlockKeys(file, { identities: [keys.catalogue[0]?.identity as string] }), undefined);
     assert.equal(keyKind(file), "password");
+  });
+
+  it("can be locked for a post-quantum recipient, but not together with a classic one", async () => {
+    const classic = await newKeyPair();
+    const keys = { catalogue: [classic], messages: [classic] };
+    const identity = await generateHybridIdentity();
+    const recipient = await identityToRecipient(identity);
+    assert.deepEqual(
+      await unlockKeys(await lockKeys(keys, { recipients: [recipient] }), { identities: [identity] }),
+      keys,
+    );
+    await assert.rejects(encrypterFor({ recipients: [recipient, classic.recipient] }), { code: "USAGE" });
   });
 
   it("RP-21: a write-only key opens the catalogue but no messages", async () => {

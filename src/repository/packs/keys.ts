@@ -78,6 +78,12 @@ export async function encrypterFor(holder: KeyHolder): Promise<Encrypter> {
       });
     }
   }
+  // The library refuses this only when it encrypts, which is after a rotation has begun.
+  if (new Set(holder.recipients.map((recipient) => /^age1(?:tag)?pq1/.test(recipient))).size > 1) {
+    throw new RelightError("USAGE", "one key cannot have both post-quantum and classic age recipients", {
+      hint: "Specify recipients of one kind, and add the others with `relight key add`.",
+    });
+  }
   return encrypter;
 }
 
