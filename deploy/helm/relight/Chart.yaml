@@ -4,5 +4,5 @@ description: Backups, verification and restore drills for NATS JetStream
 type: application
 kubeVersion: ">=1.29.0-0"
 keywords: [nats, jetstream, backup]
-version: 1.4.0
-appVersion: 1.4.0
+version: 2.0.0
+appVersion: 2.0.0
