@@ -108,7 +108,7 @@ async function restoreOne(
   const existing = await session.api.findStream(stream);
   // Do not skip a half-made stream: the restore plan decides about it.
   const halfMade = options.shared?.pending?.found.some(
-    ({ restore, state }) => restore.stream === stream && state === "half-made",
+    ({ restore, state }) => restore.stream === stream && state !== "missing",
   );
   if (existing && ifExists === "skip" && !(halfMade && stored.data)) {
     return { stream, status: "skipped", changes: [], messages: existing.state.messages };

@@ -32,12 +32,18 @@ function announce({ stream, before, command }: PendingRestore): void {
   process.stderr.write(`${process.stderr.isTTY ? "\r\x1b[K" : ""}${terminalText(text)}`);
 }
 
+const conditions: Readonly<Record<FoundNote["state"], string>> = {
+  missing: "is missing",
+  "half-made": "is incomplete",
+  unverified: "may be incomplete",
+};
+
 function foundText({ restore, files, state, running }: FoundNote): string {
   const { stream, since, before, command, note } = restore;
   if (restore.merge)
     return `relight: an undo or merge of "${stream}" started at ${timeText(since)} and did not finish\n   hint: Resume the operation: ${command}\n`;
   const how = running ? "was interrupted, failed or is still running elsewhere" : "was interrupted or failed";
-  const what = `relight: stream "${stream}" is ${state === "missing" ? "missing" : "incomplete"} because the restore that started at ${timeText(since)} ${how}\n`;
+  const what = `relight: stream "${stream}" ${conditions[state]} because the restore that started at ${timeText(since)} ${how}\n`;
   const hint = before ? `Recover the original stream (${countText(before.messages, "message")})` : "Rerun the restore";
   return `${what}   hint: ${hint}: ${command}\n         To leave the stream unchanged and dismiss this message, delete ${note ?? files.join(" ")}\n`;
 }

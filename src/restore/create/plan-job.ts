@@ -56,7 +56,7 @@ export async function planJob(
   const willRestore = (name: string): boolean => options.ifExists === "replace" || !existingStreams.has(name);
   const targetName = ({ name }: StreamConfig): string => restoreName(options.config?.name ?? name, observed, options);
   const partialRestores = options.pending.found
-    .filter(({ state }) => state === "half-made")
+    .filter(({ state }) => state !== "missing")
     .map(({ restore }) => restore);
 
   const quota = shareQuota(observed, described, ({ backup }) => {

@@ -85,6 +85,8 @@ describe("the journal on a host", () => {
 describe("the note of an earlier run", () => {
   const restored = streamInfo({}, 20, 10);
   const withStream = (info = restored) => new FakeServer().put(info);
+  const passed = streamInfo({ retention: "workqueue" }, 30, 900);
+  const drained = { ...passed, created: second(900), state: { ...passed.state, messages: 0, first_seq: 31 } };
   const elsewhere = { pid: -1, host: "other" };
   const cases: Record<string, readonly [FakeServer, object, string]> = {
     "the backup is restored": [withStream(), {}, "removed"],
@@ -103,6 +105,8 @@ describe("the note of an earlier run", () => {
     ],
     "the stream lacks a message": [withStream(streamInfo({}, 19, 10)), {}, "half-made"],
     "the stream has other messages": [withStream(streamInfo({}, 20, 900)), {}, "half-made"],
+    "a queue has passed the backup's last sequence": [withStream(drained), {}, "unverified"],
+    "that queue follows an empty backup": [withStream(drained), { after: { ...instead, lastSequence: 0 } }, "removed"],
     "the stream is blocked": [withStream(streamInfo({ subjects: ["_RELIGHT.BLOCKED.s"] })), {}, "half-made"],
     "it is for a merge": [withStream(), { merge: {} }, "half-made"],
   };

@@ -96,7 +96,7 @@ export class PendingRestores {
     return notes;
   }
 
-  /** Pending restores of earlier runs whose streams are missing or half-made now. */
+  /** Pending restores of earlier runs whose streams are missing, half-made or unverified now. */
   get found(): readonly FoundNote[] {
     return this.#found;
   }
@@ -206,8 +206,9 @@ export class PendingRestores {
       // Another run restored the stream, or a person removed the note because the stream should stay deleted.
       const settled = restore.note !== null && !existsSync(restore.note) && existsSync(restore.before?.backup ?? "");
       const state = settled ? "stands" : await streamProgress(this.#api, restore);
-      if (state === "missing" || state === "half-made") found.push({ restore, files, state, running });
-      else if (state === "stands" && !running) await removeAll(files);
+      if (state === undefined) continue;
+      if (state !== "stands") found.push({ restore, files, state, running });
+      else if (!running) await removeAll(files);
     }
     return found;
   }

@@ -5,7 +5,8 @@ import { holderOf } from "../../../jetstream/name-holder.ts";
 import { askedOn, evaluateStream, expectEnds, type StreamEnds } from "../../../source/evaluate-stream.ts";
 import type { LastMessage, OriginalStream, PendingRestore } from "./pending-restore.ts";
 
-export type StreamProgress = "stands" | "missing" | "half-made";
+/** `unverified`: the stream is long enough, but has no message left that shows it to be the restored one. */
+export type StreamProgress = "stands" | "missing" | "half-made" | "unverified";
 
 /** Checks whether the stream of a note is complete now. Undefined if the server does not say. */
 export async function streamProgress(
@@ -19,7 +20,9 @@ export async function streamProgress(
     if (merge || holderOf(info).kind !== "open") return "half-made";
     if (before && (await isAsBefore(api, info, before))) return "stands";
     const verdict = await evaluateStream(askedOn(api, info), expectEnds(endsOf(after)));
-    return verdict === "back" || verdict === "unproven" ? "stands" : "half-made";
+    if (verdict !== "unproven") return verdict === "back" ? "stands" : "half-made";
+    // After the deletion, a controller may have created a queue whose workers have passed the backup's last sequence.
+    return before && after.lastSequence > 0 ? "unverified" : "stands";
   } catch (error) {
     if (isRelightError(error)) return undefined;
     throw error;
