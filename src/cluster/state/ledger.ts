@@ -172,6 +172,8 @@ export interface PendingRestore {
     readonly lastSeq: number;
     /** The time of its first message. */
     readonly firstTime?: string;
+    /** The merge that saved it rewinds consumers, so the run that finishes it does too. */
+    readonly keepOrder?: true;
   }[];
   /** The last held snapshot with such messages. The notes of a merge in its repository name all of them. */
   readonly snapshot?: string;

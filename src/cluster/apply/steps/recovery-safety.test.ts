@@ -86,6 +86,18 @@ describe("the safety backups of a recovery step", () => {
       for (const source of saved.slice(0, 2)) await source.close();
     }));
 
+  it("MG-54: tell a later run without a repository to keep the order", () =>
+    inTemporaryDirectory(async (home) => {
+      const { archive, facts } = archiveFixture("2.10.26", "MIXED");
+      const directory = writeBackup(join(home, "saved"), archive, { format: "v1", config: facts.config });
+      const killed = await open();
+      await killed.safety.noteSaved({ ...swap, keepOrder: true }, savedStream({ directory }));
+      const { safety } = await open({ memory: [{ ...pending, owed: killed.pendingRestore() }] });
+      const merge = await safety.unfinished("ONE");
+      for (const source of merge?.saved ?? []) await source.close();
+      assert.equal(merge?.keepOrder, true);
+    }));
+
   it("pass on what the repository's journal knows, and survive its failure with one warning", async () => {
     const merge = { ...swap, since: now, saved: [] };
     const { safety } = await open(

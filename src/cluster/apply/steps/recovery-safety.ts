@@ -97,7 +97,8 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     const newest = safetyBackups.at(-1) as DescribedBackup;
     // Only a journal entry lists the regular `backups` that were being restored.
     const defaults = { since: pending?.since ?? "", config: withoutAside(newest.config), backups: [] };
-    return { ...defaults, ...journalEntry, saved };
+    const keepOrder = journalEntry?.keepOrder || pending?.meanwhile?.some((backup) => backup.keepOrder);
+    return { ...defaults, ...journalEntry, keepOrder, saved };
   }
 
   /** Whether another process has written to the journal about this stream. */
@@ -126,7 +127,8 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     const willBeMerged = !config.mirror || shouldMergeMirror(this.#context, facts);
     if (willBeMerged) {
       this.#hasNoted = true;
-      const content = { messages, lastSeq, firstTime: facts.firstTime ?? saved.created };
+      const firstTime = facts.firstTime ?? saved.created;
+      const content = { messages, lastSeq, firstTime, ...(swap.keepOrder && { keepOrder: true as const }) };
       await this.#context.note((ledger) =>
         "snapshot" in place
           ? withSnapshot(ledger, target, place.snapshot)
