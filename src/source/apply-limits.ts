@@ -50,7 +50,7 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
   /** The sequence of the last rollup of the whole stream, or 0. */
   let allRolledUpAt = 0;
   /** The added messages that a later rollup removed. */
-  const rolledUp: number[][] = [];
+  const superseded: number[][] = [];
   // Clients roll up only the metadata of objects, so without a limit no chunk is overwritten.
   const skipsChunks = bucketKind(config) === "objects" && !Number.isFinite(maxPerSubject);
   const select = skipsChunks ? { subjects: [allObjectMetadata] } : undefined;
@@ -62,7 +62,7 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
       const values = subjects.get(subject) ?? { room: maxPerSubject, older: [], newer: [] };
       subjects.set(subject, values);
       values.room = rollup ? 0 : values.room - 1;
-      if (rollup) rolledUp.push(values.newer.splice(0));
+      if (rollup) superseded.push(values.newer.splice(0));
       values.newer.push(batch.rows.sequence[row] as number);
     }
   };
@@ -79,8 +79,37 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
     ...older.filter((sequence) => gone.has(sequence)).slice(0, Math.max(0, older.length - room)),
     ...newer.slice(0, -maxPerSubject),
   ]);
-  const all = [...removed, ...rolledUp.flat()].sort((a, b) => a - b);
+  const all = [...removed, ...superseded.flat()].sort((a, b) => a - b);
   return SequenceRanges.from(all.map((sequence) => [sequence, sequence])).union(gone.upTo(allRolledUpAt - 1));
+}
+
+/** Finds the messages that a later one among them rolls up. Unlike `overwritten`, it keeps only rollups in memory. */
+export async function rolledUp({
+  config,
+  live,
+  read,
+}: Pick<BetweenBackups, "config" | "live" | "read">): Promise<SequenceRanges> {
+  const removed = new SequenceRanges();
+  if (!config.allow_rollup_hdrs) return removed;
+  const select = bucketKind(config) === "objects" ? { subjects: [allObjectMetadata] } : undefined;
+  const lastRollupBySubject = new Map<string, number>();
+  let allRolledUpAt = 0;
+  const takeRollups = (batch: EntryBatch): void => {
+    for (let row = 0; row < batch.count; row++) {
+      const rollup = rollupOf(batch, row);
+      if (rollup === "all") allRolledUpAt = batch.rows.sequence[row] as number;
+      else if (rollup) lastRollupBySubject.set(subjectOf(batch, row), batch.rows.sequence[row] as number);
+    }
+  };
+  await read(live, takeRollups, select);
+  const takeEarlier = (batch: EntryBatch): void => {
+    for (let row = 0; row < batch.count; row++) {
+      const sequence = batch.rows.sequence[row] as number;
+      if (sequence < (lastRollupBySubject.get(subjectOf(batch, row)) ?? 0)) removed.append(sequence);
+    }
+  };
+  if (lastRollupBySubject.size > 0) await read(live.above(allRolledUpAt), takeEarlier, select);
+  return removed.union(live.upTo(allRolledUpAt - 1));
 }
 
 /** Finds the messages that `max_bytes` removed. */

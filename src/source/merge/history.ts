@@ -20,6 +20,8 @@ export interface History {
   /** The stream's last sequence, whose message may be gone. */
   readonly lastSequence: number;
   readonly consumers: readonly ArchivedConsumer[];
+  /** It has the messages of several histories, so no server has applied the stream's rollups to all of them. */
+  readonly isMerged?: true | undefined;
   /** A merged history: its consumers that were lost with an earlier stream. */
   readonly comingBack?: ReadonlySet<string>;
   /** A merged history in which a later sequence can have an earlier time. */

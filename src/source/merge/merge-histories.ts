@@ -96,6 +96,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
         returning: all.returning,
         returningBytes: bytesOf(older, lacking.count),
         timesAscend: !alignment.overlapsInTime && !older.stepsBack,
+        mayHaveRolledUp: older.isMerged === true,
         staying,
         stayingBytes: bytesOf(newer, staying.count),
         read: (only, take) => drain(readParts(partsOf(all, newer), take, { only, signal })),
@@ -195,7 +196,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
   const stepsBack = alignment.overlapsInTime || older.stepsBack;
   const { comingBack } = merge;
   const history = { source, description, sequences, lastSequence, consumers };
-  return { ...history, outcomes, past, comingBack, stepsBack };
+  return { ...history, outcomes, past, comingBack, stepsBack, isMerged: true };
 }
 
 /** Whether a message comes back behind one that stays, as after the purge of a subject. Limits remove that one first. Pure. */

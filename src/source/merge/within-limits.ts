@@ -4,7 +4,7 @@ import { messageTtl } from "../../formats/message-ttl.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { limitOf, storedBytes } from "../../jetstream/limit-of.ts";
-import { oldest, overwritten } from "../apply-limits.ts";
+import { oldest, overwritten, rolledUp } from "../apply-limits.ts";
 
 /** Messages of a backup that do not come back, because the stream would remove them at once. */
 export interface RemovedAgain {
@@ -13,7 +13,7 @@ export interface RemovedAgain {
   readonly messages: number;
   readonly firstSequence: number;
   readonly lastSequence: number;
-  /** Set if older messages take the room of so many. The limit alone would have kept those, so they are still lost. */
+  /** Set if older messages, or the headers of an append, take the room of so many. The limit alone would have kept those, so they are still lost. */
   readonly displaced?: number | undefined;
 }
 
@@ -32,6 +32,8 @@ export interface LimitsCase {
   readonly firstSince: (time: bigint) => Promise<number | undefined>;
   /** False if a later sequence can have an earlier time, as after the return of an old disk. */
   readonly timesAscend: boolean;
+  /** A rollup among the returning messages may remove earlier ones, because they come from several backups. */
+  readonly mayHaveRolledUp: boolean;
   /** The server's time; ms since 1970. */
   readonly now: number;
 }
@@ -116,7 +118,13 @@ async function expired({ config, returning, read, now }: LimitsCase): Promise<Se
   return found;
 }
 
-async function overSubjectLimit({ config, returning, staying, read }: LimitsCase): Promise<SequenceRanges> {
+async function overSubjectLimit(stream: LimitsCase): Promise<SequenceRanges> {
+  const { config, returning, read, mayHaveRolledUp } = stream;
+  const byReturning = mayHaveRolledUp ? await rolledUp({ config, live: returning, read }) : new SequenceRanges();
+  return byReturning.union(await overwrittenByStaying({ ...stream, returning: returning.difference(byReturning) }));
+}
+
+async function overwrittenByStaying({ config, returning, staying, read }: LimitsCase): Promise<SequenceRanges> {
   let vanished = 0;
   const counted: LimitsCase["read"] = (only, take) => {
     if (only === staying) vanished = staying.count;
