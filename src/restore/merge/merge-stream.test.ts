@@ -78,6 +78,39 @@ describe("the swap of a merge", () => {
     assert.deepEqual(scene.stream.texts, [...all.slice(1), "m6"]);
   });
 
+  for (const [rollup, expected] of Object.entries({ sub: ["m2", "new", "m3"], all: ["new", "m3"] })) {
+    it(`leaves out a message that the backup before a later loss rolls up (${rollup})`, async () => {
+      const scene = new MergeScene({ allow_rollup_hdrs: true });
+      scene.publish(1);
+      scene.publish(1, "orders.b");
+      const first = scene.source(await scene.backUp());
+      scene.recreate();
+      scene.stream.add("orders.a", "new", { "Nats-Rollup": rollup });
+      scene.publish(1);
+      const sources = [first, scene.source(await scene.backUp())];
+      scene.server.streams.clear();
+      assert.equal(await swap(scene, { sources }), "restored");
+      assert.deepEqual(scene.stream.texts, expected);
+    });
+  }
+
+  for (const source of ["repository", "recorded directory", "directory"]) {
+    it(`reports the messages that a killed merge has saved as lost after a restore from a ${source}`, async () => {
+      const scene = await afterPurge();
+      const { repository } = scene;
+      const sources = [scene.source(await scene.lastBackup())];
+      await interruptAfterDeletion(scene);
+      const saved = await scene.lastBackup();
+      const recordIn = source === "recorded directory" ? repository : undefined;
+      const options = source === "repository" ? { sources } : { sources, repository: undefined, recordIn };
+      assert.equal(outcomeText(await scene.undo({ ifExists: "replace" }, options)), "restored");
+      await scene.backUp();
+      assert.deepEqual([scene.stream.texts, (await scene.openLosses())[0]], [all.slice(0, 4), saved.takenAt]);
+      assert.equal(await swap(scene), "restored");
+      assert.deepEqual(scene.stream.texts, all);
+    });
+  }
+
   it("merges a stream that a client creates during the transfer, with its consumers", async () => {
     for (const consumers of [["ship"], ["late", "ship"]]) {
       const scene = await afterPurge();
@@ -386,6 +419,22 @@ describe("the merge of a recreated stream together with its mirror", () => {
     assert.deepEqual(server.streams.get("COPY")?.texts, ["m5", "only here"]);
     const journal = await openJournal(scene);
     assert.deepEqual([await journal.unfinished("ORDERS"), await journal.unfinished("COPY")], [undefined, undefined]);
+  });
+
+  it("puts the mirror back if the origin's merge is refused after the mirror was deleted", async () => {
+    const scene = await withMirror();
+    const { server } = scene;
+    const results = new Map<string, string>();
+    server.intercept(
+      /STREAM\.DELETE\.COPY$/,
+      precededBy(() => server.intercept(/STREAM\.UPDATE\.ORDERS$/, refuse)),
+    );
+    await scene.undo({}, { request, onResult: (result) => results.set(result.stream, result.status) });
+    assert.deepEqual([...results.values()], ["failed", "failed"]);
+    assert.deepEqual([scene.stream.texts, server.streams.get("COPY")?.texts], [["m5"], ["m5"]]);
+    assert.equal(await (await openJournal(scene)).unfinished("COPY"), undefined);
+    assert.equal(await swap(scene, { request }), "restored");
+    assert.deepEqual(server.streams.get("COPY")?.texts, all);
   });
 
   it("keeps the origin's journal entry until the mirror is restored", async () => {

@@ -107,11 +107,18 @@ export class RelatedMerges {
     const lastPlan = member.planned as PlannedMerge;
     const goesFirst = this.#goesFirst(member);
     // Another origin may be taking it away right now.
-    await member.away?.catch(() => {});
+    const deleted = await member.away?.catch(() => undefined);
     const failed = member.origins.find(
       ({ planned, ended }) => planned?.prepared.plan.action !== "refuse" && planned?.work === "swap" && !ended,
     );
-    if (failed && (goesFirst || member.unfinished)) throw originFailed(member, failed);
+    if (failed && deleted && (await this.#hasUnchangedOrigins(member)))
+      return await this.#putBack(member, deleted, lastPlan, originFailed(member, failed));
+    if (failed && (goesFirst || member.unfinished)) {
+      const state = member.unfinished
+        ? "the stream may be missing until then, but its messages are in the safety backup"
+        : "nothing was changed";
+      throw originFailed(member, failed, state);
+    }
     if (lastPlan.work !== "swap") return this.#request(member, lastPlan, []);
     const away = goesFirst ? await this.#takeAway(member, isReady) : undefined;
     const copies = [
@@ -137,11 +144,25 @@ export class RelatedMerges {
       return planned;
     } catch (error) {
       if (!away || !isRelightError(error, "RESTORE_REFUSED")) throw error;
-      return await away.rollBack(error, new MergedContent(this.#options, this.#session, approved)).finally(async () => {
-        member.unfinished = await this.#options.journal.unfinished(member.config.name);
-        for (const origin of member.origins) await this.#endNote(origin);
-      });
+      return await this.#putBack(member, away, approved, error);
     }
+  }
+
+  /** Restores a copy as it was saved, and throws `error` with the outcome. */
+  #putBack(member: Member, away: Deleted, approved: PlannedMerge, error: RelightError): Promise<never> {
+    return away.rollBack(error, new MergedContent(this.#options, this.#session, approved)).finally(async () => {
+      member.unfinished = await this.#options.journal.unfinished(member.config.name);
+      for (const origin of member.origins) await this.#endNote(origin);
+    });
+  }
+
+  /** Whether the saved copy still fits its origins: none was swapped, and each that failed is as the run found it. */
+  async #hasUnchangedOrigins({ origins }: Member): Promise<boolean> {
+    for (const { config, planned, ended } of origins) {
+      if (ended && planned?.work === "swap") return false;
+      if ((await this.#options.journal.unfinished(config.name))?.saved.length) return false;
+    }
+    return true;
   }
 
   /** Whether the stream was deleted ahead of its origin's swap. */
@@ -294,18 +315,12 @@ function withoutCopies(planned: PlannedMerge, gone: readonly string[]): PlannedM
   return { ...planned, copies: planned.copies.filter((copy) => !gone.includes(copyName(copy))) };
 }
 
-function originFailed({ config, unfinished }: Member, origin: Member): RelightError {
-  const state = unfinished
-    ? "the stream may be missing until then, but its messages are in the safety backup"
-    : "nothing was changed";
-  return new RelightError(
-    "RESTORE_FAILED",
-    `cannot restore "${config.name}" until "${origin.config.name}" is restored; ${state}`,
-    {
-      context: { stream: config.name },
-      hint: "Rerun the command to resume.",
-    },
-  );
+function originFailed({ config }: Member, origin: Member, state?: string): RelightError {
+  const text = `cannot restore "${config.name}" until "${origin.config.name}" is restored`;
+  return new RelightError("RESTORE_FAILED", state ? `${text}; ${state}` : text, {
+    context: { stream: config.name },
+    hint: "Rerun the command to resume.",
+  });
 }
 
 const ringRefusal = (stream: string): RelightError =>

@@ -6,7 +6,7 @@ import type { StreamConfig } from "../../../src/jetstream/api-types.ts";
 import { newestEntries } from "../../../src/repository/log/latest-followed.ts";
 import { lossesToCarry } from "../../../src/repository/losses/loss-status.ts";
 import { Repository } from "../../../src/repository/repository.ts";
-import { type RestoreRecord, readRestores } from "../../../src/repository/restores/restore-records.ts";
+import { type RestoreRecord, readRestores, restoresSince } from "../../../src/repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../../src/repository/snapshots/snapshot.ts";
 import { changedStore } from "../../../src/repository/store/guarded-store.ts";
 import { type BackupRequest, chooseBackups } from "../../../src/restore/choose/choose-backups.ts";
@@ -130,7 +130,8 @@ export class MergeScene {
 
   /** The time of the last backup before each unresolved loss. */
   async openLosses(): Promise<readonly string[]> {
-    return lossesToCarry(await this.lastBackup(), await this.restores());
+    const last = await this.lastBackup();
+    return lossesToCarry(last, restoresSince(await this.restores())(last));
   }
 }
 
