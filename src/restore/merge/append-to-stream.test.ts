@@ -73,6 +73,18 @@ describe("an append", () => {
     });
   }
 
+  for (const isRecorded of [true, false]) {
+    it(`from a directory is known to a later merge from the repository (recorded: ${isRecorded})`, async () => {
+      const scene = await afterLoss({ retention: "workqueue" });
+      const sources = [scene.source(await scene.lastBackup())];
+      await append(scene, { sources, repository: undefined, recordIn: isRecorded ? scene.repository : undefined });
+      scene.stream.purge();
+      scene.stream.messageIds.clear();
+      await scene.undo({ evenIfConsumed: true }, { sources });
+      assert.deepEqual(scene.stream.texts, []);
+    });
+  }
+
   it("keeps its receipts until the repository has the record", async () => {
     const scene = await afterLoss();
     scene.deniedWrites = /./;
@@ -258,9 +270,40 @@ describe("an append to a stream with limits", () => {
 
   it("counts its own headers against max_bytes, and drops the oldest lost messages", async () => {
     const scene = await afterLoss({ max_bytes: 500 });
+    await scene.backUp();
     assert.equal(await append(scene), "restored");
     assert.deepEqual(scene.stream.texts, ["m5", "m3", "m4"]);
+    assert.equal((await scene.openLosses()).length, 1);
   });
+
+  it("keeps a rollback open until the stream has room for all lost messages", async () => {
+    const scene = new MergeScene({ max_msgs: 6 });
+    scene.publish(6);
+    await scene.backUp();
+    scene.stream.remove(3, 4, 5, 6);
+    scene.stream.lastSequence = 2;
+    scene.publish(2);
+    await scene.backUp();
+    assert.equal(await append(scene), "restored");
+    assert.deepEqual(scene.stream.texts, ["m1", "m2", "m7", "m8", "m5", "m6"]);
+    assert.equal((await scene.openLosses()).length, 1);
+    scene.configure({ max_msgs: 100 });
+    assert.equal(await append(scene), "restored");
+    assert.deepEqual([scene.stream.texts.slice(6), await scene.openLosses()], [["m3", "m4"], []]);
+  });
+
+  for (const append of [true, false]) {
+    it(`keeps a queue's loss open for jobs without room, and repeats no finished job (append: ${append})`, async () => {
+      const scene = await afterLoss({ max_msgs: 3, retention: "workqueue" });
+      await scene.backUp();
+      await scene.undo({ append });
+      assert.deepEqual(scene.stream.texts.toSorted(), ["m3", "m4", "m5"]);
+      assert.equal((await scene.openLosses()).length, 1);
+      scene.stream.remove(...scene.stream.messages.map(({ seq }) => seq));
+      await scene.undo({ append });
+      assert.deepEqual([scene.stream.texts, await scene.openLosses()], [["m2"], []]);
+    });
+  }
 
   it("does not start if the stream cannot be read for its safety backup", async () => {
     const scene = await afterLoss({ max_msgs: 100 });

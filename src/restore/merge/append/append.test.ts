@@ -244,7 +244,7 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
     it("MG-38: pushes no live message out, although its headers take room", async () => {
       await purged("F", 20, { max_bytes: 3_000 });
       const fresh = await stage.publish("F.new", "new", 5);
-      assert.match(await stage.expect(0, ...append("F")), /warning: skipping .* that max_bytes would remove/);
+      assert.match(await stage.expect(3, ...append("F")), /warning: skipping .* that max_bytes would remove/);
       const texts = await stage.texts("F");
       assert.deepEqual([texts.slice(0, 5), texts.at(-1)], [fresh, "old-20"]);
     });

@@ -40,7 +40,7 @@ export interface PlannedAppend {
   readonly sequences: SequenceRanges;
   /** What the server has to store for them, with their receipts. */
   readonly bytes: number;
-  /** Those for which `max_bytes` has no room, once they have their new headers. */
+  /** Those for which `max_bytes` has no room, once they have their new headers. The limit alone would have kept them. */
   readonly removed: readonly RemovedAgain[];
   /** Consumers that went with an earlier stream, and are owed all of this one. They need no position. */
   readonly comingBack: readonly ArchivedConsumer[];
@@ -142,7 +142,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     older,
     sequences,
     bytes,
-    removed: messages > 0 ? [{ limit: "max_bytes", messages, firstSequence, lastSequence }] : [],
+    removed: messages > 0 ? [{ limit: "max_bytes", messages, firstSequence, lastSequence, displaced: messages }] : [],
     comingBack,
     consumers,
     reach,

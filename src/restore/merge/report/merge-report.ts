@@ -53,9 +53,9 @@ export function mergePlanLines(plan: RestorePlan, merge: MergePlan): PlanLine[] 
     ...leftOutLines(merge),
     ...inSection(
       "loss",
-      withoutRoom(merge).map(({ limit }) =>
+      withoutRoom(merge).map(({ limit, displaced }) =>
         caution(
-          `The skipped messages will not be restored. Unless a consumer still needs them, the data loss will be marked as resolved. To restore them, raise ${limit} first.`,
+          `The skipped messages will not be restored. ${displaced ? "The data loss will stay unresolved" : "Unless a consumer still needs them, the data loss will be marked as resolved"}. To restore them, raise ${limit} first.`,
         ),
       ),
     ),
