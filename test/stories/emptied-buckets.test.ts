@@ -181,11 +181,15 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await hasFollowed("KV_users", /k129/);
     for (const { stream } of stores) await hasFollowed(stream, /M\.bzA=/);
     await sleep(5);
-    for (const key of keys) await bucket.delete(key);
+    for (const key of keys.slice(0, -1)) await bucket.delete(key);
+    // This value is written after the deletion has begun.
+    await bucket.put("k129", "last");
+    await hasFollowed("KV_users", /k129.*(last|bGFzdA==)/);
+    await bucket.delete("k129");
     for (const store of stores) for (const name of objects) await store.delete(name);
     await hasFollowed("KV_users", /k129.*DEL/);
     await own.expect(0, "undo", "users", "--yes");
-    assert.deepEqual(await bucket.values(), valuesOf(keys));
+    assert.deepEqual(await bucket.values(), { ...valuesOf(keys), k129: "last" });
     await own.expect(0, "undo", "docs", "--yes");
     // The other store is undone after a backup has seen its deletions. That may be the agent's.
     await runRelight(own.path(""), ["backup", "files", ...own.repository, "--server", own.url]);

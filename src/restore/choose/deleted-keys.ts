@@ -43,7 +43,7 @@ export function deletionSince(
   return deletion ?? (isEmptied ? { deleted, of: level.keys, backup, isReported: false } : undefined);
 }
 
-/** An undo reads each of them whole. */
+/** An undo reads each of them whole. For a mass deletion, `findUnreadWrites` adds what only the others have. */
 const maxBetween = 8;
 
 /**

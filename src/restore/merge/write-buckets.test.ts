@@ -130,6 +130,29 @@ describe("the plan for a KV bucket", () => {
     assert.equal(outcomeText(await scene.undo({ dryRun: true }, { sources })), "planned");
   });
 
+  for (const isBackedUp of [false, true]) {
+    it(`KY-13: refuses a time that certainly follows an unrecorded rollback (backed up: ${isBackedUp})`, async () => {
+      const scene = await rolledBackBucket();
+      const undoTo = (to: Date) => scene.undo({ bucket: { to }, dryRun: true }, { request: { at: to } });
+      const unclear = await scene.now();
+      scene.put("new", "k0");
+      const after = await scene.now();
+      if (isBackedUp) {
+        await scene.backUp();
+        scene.stream.purge("$KV.b.k0");
+      }
+      const { plan } = await undoTo(after);
+      assert.deepEqual(
+        plan?.refusals.map(({ code }) => code),
+        ["rolled-back"],
+      );
+      const named = new Date(/time (\S+Z)\./.exec(plan?.refusals[0]?.hint ?? "")?.[1] ?? "");
+      const isWarned = async (to: Date) =>
+        (await undoTo(to)).plan?.warnings.some((text) => text.includes("rolled back or recreated"));
+      assert.deepEqual([await isWarned(unclear), await isWarned(named)], [true, false]);
+    });
+  }
+
   it("leaves bulk deletions after a rollback to the operator, although they reuse sequences", async () => {
     const scene = await rolledBackBucket();
     scene.delete(...manyKeys);
@@ -369,6 +392,22 @@ describe("the undo of a bucket", () => {
     }
   });
 
+  it("KY-14: gives each key of a slow deletion its last value, whichever backup has it", async () => {
+    const scene = new KeyValueScene({ max_msgs_per_subject: 1 });
+    scene.put("old", "a", "b", "c");
+    const first = await scene.backUp();
+    for (const key of ["a", "b", "c", "added"]) {
+      scene.put("last", key);
+      await scene.backUp();
+      scene.delete(key);
+    }
+    const { lastSequence: upTo } = await scene.backUp();
+    const backups = [{ source: scene.source(first, { relation: "before", deletedUpTo: upTo }) }];
+    const prepared = await scene.prepare({ backups, deletions: [{ after: first.lastSequence, upTo }] });
+    assert.deepEqual(await scene.execute(prepared), []);
+    assert.deepEqual(scene.values, { a: "last", b: "last", c: "last", added: "last" });
+  });
+
   it("reverts a mass deletion, but no later write, and a doubtful deletion only on request", async () => {
     const scene = new KeyValueScene();
     scene.put("old", ...manyKeys, "doubtful", "unrelated");
@@ -386,6 +425,7 @@ describe("the undo of a bucket", () => {
       const marker = scene.stream.messages.pop()!;
       scene.stream.messages.push({ ...marker, time: marker.time + minutes * 60_000_000_000n });
     }
+    assert.match((await scene.prepare({ deletions })).warnings.join("\n"), /skipping 1 key \(lock\)/);
     assert.deepEqual(await scene.actions({ deletions, keys: ["doubtful"] }), ["bring-back doubtful"]);
     assert.deepEqual(await scene.execute(await scene.prepare({ deletions })), ["failed doubtful"]);
     const { k0, k1, k19, lock, doubtful, unrelated } = scene.values;

@@ -25,7 +25,7 @@ export interface BucketOrigin {
    * moment: the restore may have added them, so their timestamps do not prove that the bucket had them then.
    */
   readonly since?: bigint | undefined;
-  /** For the live bucket: the last sequence of the last backup before the loss. */
+  /** For the live bucket, or a backup after the moment: the last sequence of the last backup before the loss or moment. */
   readonly backupEnd?: number | undefined;
   /** It was read after the moment, so no write from before the moment has a higher sequence. */
   readonly isAfterMoment?: boolean | undefined;
@@ -81,6 +81,8 @@ export class BucketContents {
   lastWrite = 0n;
   /** The time of the newest message up to `backupEnd`, or of all messages without one. Chunks count too. */
   timeAtBackupEnd = 0n;
+  /** The same, among the messages that are not after the moment. */
+  timeAtBackupEndByMoment = 0n;
   readonly #kept: KeptKeys | undefined;
   readonly #firstChunks = new Map<string, number>();
   readonly #kind: BucketKind;
@@ -131,7 +133,10 @@ export class BucketContents {
   noteTime(message: TimedMessage): boolean {
     const { sequence, time } = message;
     const isAfterMoment = this.#isAfterMoment(message);
-    if (sequence <= (this.origin.backupEnd ?? sequence) && time > this.timeAtBackupEnd) this.timeAtBackupEnd = time;
+    if (sequence <= (this.origin.backupEnd ?? sequence)) {
+      if (time > this.timeAtBackupEnd) this.timeAtBackupEnd = time;
+      if (!isAfterMoment && time > this.timeAtBackupEndByMoment) this.timeAtBackupEndByMoment = time;
+    }
     if (isAfterMoment) this.firstLater = Math.min(this.firstLater, sequence);
     return isAfterMoment;
   }

@@ -148,17 +148,20 @@ export class BucketReader {
     const sources: BackupContents = new Map();
     for (const backup of backups) {
       const options = { ...this.#scanOptions(filterFor(backup)), select, onRead };
-      sources.set(await readBackupContents(backup, options), backup.source);
+      const backupEnd = backup.isAfterMoment ? this.#findBackupEnd(sources) : undefined;
+      sources.set(await readBackupContents({ ...backup, backupEnd }, options), backup.source);
     }
     return sources;
   }
 
   /** These backups are optional, so damage in them does not prevent the undo. */
   async #readEvidence(newFilter: () => KeptKeys | undefined): Promise<BackupContents> {
-    const { evidenceBackups, select } = this.#options;
+    const { evidenceBackups, select, kind } = this.#options;
     const sources: BackupContents = new Map();
     for (const backup of evidenceBackups) {
-      const options = { ...this.#scanOptions(newFilter()), select };
+      // The chunks of an object can be older than its description.
+      const firstSequence = kind === "key-value" && !select ? backup.firstSequence : undefined;
+      const options = { ...this.#scanOptions(newFilter()), select: firstSequence ? { firstSequence } : select };
       const contents = await readBackupContents(backup, options).catch(unlessUnreadable);
       if (contents) sources.set(contents, backup.source);
     }
@@ -204,8 +207,12 @@ export class BucketReader {
   }
 
   #readBucket(backups: BackupContents, filter: KeptKeys | undefined): Promise<StreamReading> {
-    const backupEnd = [...backups.keys()].findLast(({ origin }) => !origin.isAfterLoss)?.origin.lastSequence;
-    return this.#readStream(this.#options.stream, filter, { backupEnd });
+    return this.#readStream(this.#options.stream, filter, { backupEnd: this.#findBackupEnd(backups) });
+  }
+
+  #findBackupEnd(backups: BackupContents): number | undefined {
+    return [...backups.keys()].findLast(({ origin }) => !origin.isAfterLoss && !origin.isAfterMoment)?.origin
+      .lastSequence;
   }
 
   /** Reads the bucket or a mirror. By default, it reads the writes of all times. */

@@ -1,8 +1,9 @@
-import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import { Flag } from "../../../hints/flag.ts";
-import { countText } from "../../../text/text.ts";
+import { countText, shortNameList } from "../../../text/text.ts";
+import { visibleText } from "../../../text/visible-text.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import type { BucketEntry } from "./bucket-entry.ts";
+import { unreadSequences } from "./unread-writes.ts";
 
 /** A deleted key that gets a value back. */
 export interface Revival {
@@ -32,8 +33,7 @@ function staleValueWarnings(
 ): string[] {
   const first = revivals.reduce((min, { after }) => Math.min(min, after), Number.POSITIVE_INFINITY) + 1;
   const last = revivals.reduce((max, { marker }) => Math.max(max, marker.sequence), 0);
-  const written = SequenceRanges.from(first <= last ? [[first, last]] : []);
-  const unseen = allContents.reduce((rest, { sequences }) => rest.difference(sequences), written);
+  const unseen = unreadSequences(first - 1, last, allContents);
   const stale = revivals.filter(
     ({ marker, value, after }) => unseen.above(Math.max(after, value.sequence)).upTo(marker.sequence).count > 0,
   );
@@ -46,7 +46,7 @@ function staleValueWarnings(
   return [
     `${countText(stale.length, word)} may be restored to an outdated value, because ${countText(unseen.count, "write")} before the deletion ${unseen.count === 1 ? "was" : "were"} not backed up. ` +
       `For a consistent point in time, ${advice(lastKnownMs + 1, word)}`,
-    `${word}s created between the last backup and the deletion may stay deleted. If continuous backup was running, pass ${Flag.at} with a time just before the deletion`,
+    `${word}s created between the last backup and the deletion may stay deleted`,
   ];
 }
 
@@ -59,6 +59,17 @@ function lastWriteWarnings(revivals: readonly Revival[], word: string): string[]
   return [
     `${countText(suspects.length, word)} will be restored to a value written just before the deletion, possibly by the same faulty client. ` +
       `To restore the earlier values, ${advice(earliestMs - 1, word)}`,
+  ];
+}
+
+/** Names the keys that have a known value and stay deleted. `markers`: their delete markers. Pure. */
+export function shortLivedWarnings(markers: readonly BucketEntry[], word: string): string[] {
+  if (markers.length === 0) return [];
+  const names = visibleText(shortNameList(markers.map(({ name }) => name).sort(), 3));
+  const firstMs = markers.reduce((min, { time }) => Math.min(min, toMs(time)), Number.POSITIVE_INFINITY);
+  return [
+    `skipping ${countText(markers.length, word)} (${names}) created and deleted between two backups, like a lock. ` +
+      `To restore the skipped ${word}s, ${advice(firstMs - 1, word)}`,
   ];
 }
 

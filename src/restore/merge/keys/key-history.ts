@@ -54,6 +54,17 @@ export class KeyHistory {
     return from.origin.isWithinIncident === true && baseline !== undefined && baseline !== entry.fingerprint;
   }
 
+  /** The markers of the keys that a mass deletion may have removed, and that stay deleted although a value is known. */
+  shortLivedMarkers({ backups, evidence = [], selection }: KeysSituation): BucketEntry[] {
+    const allContents = [...backups, ...evidence, this.#live];
+    const isShortLived = ({ name }: BucketEntry): boolean =>
+      this.deleted.causeOf(name) === "accident" &&
+      !this.wanted.has(name) &&
+      allContents.some(({ beforeDeletion }) => beforeDeletion.has(name)) &&
+      selection.has(name);
+    return [...this.#live.newest.values().filter((entry) => this.deleted.has(entry) && isShortLived(entry))];
+  }
+
   /** Every key that may need a change. */
   keys(): string[] {
     const unwanted = [...this.#live.newest.keys(), ...this.onlyInMirrors].filter((key) => !this.wanted.has(key));

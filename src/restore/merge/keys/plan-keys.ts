@@ -3,11 +3,12 @@ import { byKey, entryWord, isWrite, type KeysPlan } from "../../plan/keys-plan.t
 import type { Refusal } from "../../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import { decideKey } from "./decide-key.ts";
-import { deletionDoubts } from "./deletion-doubts.ts";
+import { deletionDoubts, shortLivedWarnings } from "./deletion-doubts.ts";
 import { KeyHistory } from "./key-history.ts";
 import { keysRefusals, keysWarnings } from "./keys-checks.ts";
 import type { KeysSituation, KeyWrite } from "./keys-situation.ts";
 import { RewrittenKeys } from "./rewritten-keys.ts";
+import { checkUnrecordedRollback } from "./unrecorded-rollback.ts";
 
 export interface PlannedKeys {
   readonly plan: KeysPlan;
@@ -61,10 +62,13 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   };
   const writes = changes.filter(({ planned }) => isWrite(planned));
   const checked = { ...situation, writes: writes.map(({ old }) => old?.entry) };
-  const refusals = [...keysRefusals(checked), ...revisionRefusals(plan)];
+  const rollback = checkUnrecordedRollback(situation);
+  const refusals = [...keysRefusals(checked), ...revisionRefusals(plan), ...rollback.refusals];
   if (refusals.length > 0) return { plan, warnings: [], refusals, writes };
 
-  const doubts = to ? purgeDoubts(writes, situation, to) : massDeletionDoubts(plan, writes, history, situation);
+  const doubts = to
+    ? [...rollback.warnings, ...purgeDoubts(writes, situation, to)]
+    : massDeletionDoubts(plan, writes, history, situation);
   const warnings = [...(gap ? [gap.warning] : []), ...doubts, ...incidentWarnings(plan), ...keysWarnings(checked)];
   return { plan, warnings, refusals, writes };
 }
@@ -85,9 +89,11 @@ function incidentWarnings({ fromIncident, kind }: KeysPlan): string[] {
 function massDeletionDoubts(
   plan: KeysPlan,
   writes: readonly KeyWrite[],
-  { deleted }: KeyHistory,
-  { kind, backups, evidence = [], live }: KeysSituation,
+  history: KeyHistory,
+  situation: KeysSituation,
 ): string[] {
+  const { deleted } = history;
+  const { kind, backups, evidence = [], live } = situation;
   const revivals = writes.flatMap(({ live: marker, old }) => {
     const after = deleted.startOf(marker);
     return marker && old && after !== undefined ? { marker, value: old.entry, after } : [];
@@ -95,6 +101,7 @@ function massDeletionDoubts(
   return [
     ...deleted.warnings(plan.keys, kind),
     ...deletionDoubts(revivals, [...backups, ...evidence, live], entryWord(kind)),
+    ...shortLivedWarnings(history.shortLivedMarkers(situation), entryWord(kind)),
   ];
 }
 

@@ -7,18 +7,20 @@ import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
 import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { maxPayloadOf } from "../../../jetstream/link-limit.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
+import { RepositorySource } from "../../../source/repository-source.ts";
 import { currentDate } from "../../../system/context.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
 import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
 import { chunkPrefix, entryPrefix, keyStart } from "./bucket-entry.ts";
 import { BucketReader, type KeysOptions } from "./bucket-reader.ts";
-import { deletionAfterLoss, findDeletionEvidence } from "./deletion-evidence.ts";
+import { type DeletionEvidence, deletionAfterLoss, findDeletionEvidence } from "./deletion-evidence.ts";
 import type { DetectedDeletion } from "./deletion-extent.ts";
 import { KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
 import { mirroredValueWarnings, overwrittenCopyWarnings } from "./newer-in-copies.ts";
 import { nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
-import { readBackupContents } from "./read-contents.ts";
+import { type BucketBackup, readBackupContents } from "./read-contents.ts";
+import { findUnreadWrites, unreadSequences } from "./unread-writes.ts";
 
 export type { KeysOptions };
 
@@ -35,6 +37,35 @@ export interface PreparedKeys extends PlannedKeys {
  * bucket, RESTORE_REFUSED if memory is short, and the errors of reading the backups and the stream.
  */
 export async function prepareKeys(api: JetStreamApi, stream: string, options: KeysOptions): Promise<PreparedKeys> {
+  // Extra backups from around a mass deletion show which keys it removed.
+  const evidence = await findDeletionEvidence(options.backups, await deletionsToUndo(options));
+  const prepared = await readAndPlan(api, stream, options, evidence);
+  const unread = options.to ? [] : await findBackupsOfUnreadWrites(prepared, options);
+  if (unread.length === 0) return prepared;
+  return await readAndPlan(api, stream, options, { ...evidence, backups: [...evidence.backups, ...unread] });
+}
+
+/** Only the plan knows where a mass deletion has ended, and so which writes came before its markers. */
+async function findBackupsOfUnreadWrites(
+  { writes, sources, live }: PreparedKeys,
+  { backups }: KeysOptions,
+): Promise<readonly BucketBackup[]> {
+  const lastMarker = writes.reduce((last, write) => Math.max(last, write.live?.sequence ?? 0), 0);
+  const found = await Array.fromAsync(backups, ({ source }) => {
+    if (!(source instanceof RepositorySource) || source.state.deletedUpTo === undefined) return [];
+    const { entry, deletedUpTo } = source.state;
+    const upTo = Math.max(deletedUpTo, lastMarker);
+    return findUnreadWrites(source, unreadSequences(entry.lastSequence, upTo, [...sources.keys(), live]));
+  });
+  return found.flat();
+}
+
+async function readAndPlan(
+  api: JetStreamApi,
+  stream: string,
+  options: KeysOptions,
+  { deletions, backups: evidenceBackups }: DeletionEvidence,
+): Promise<PreparedKeys> {
   const { to, isForeign } = options;
   const { config, created } = await api.streamInfo(stream);
   const kind = requireBucketKind(config);
@@ -42,9 +73,6 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const described = await Array.fromAsync(to ? [] : options.backups, ({ source }) => source.describe(options.signal));
   const predatesBackup = described.some((backup) => Date.parse(backup.created ?? "") > Date.parse(created));
   const selection = new KeySelection(kind, options.keys);
-  // Extra backups from around a mass deletion show which keys it removed.
-  const detected = await deletionsToUndo(options);
-  const { deletions, backups: evidenceBackups } = await findDeletionEvidence(options.backups, detected);
   // The chunks and the metadata of objects depend on each other, so an object store is read in one pass and kept whole.
   using comparison =
     kind === "key-value" ? new KeyComparison({ isForeign, predatesBackup, deletions, to, selection }) : undefined;

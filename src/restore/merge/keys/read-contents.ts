@@ -192,8 +192,11 @@ export interface BucketBackup {
   readonly subjects?: BucketOrigin["subjects"];
   readonly restoredThrough?: BucketOrigin["restoredThrough"];
   readonly isAfterMoment?: BucketOrigin["isAfterMoment"];
+  readonly backupEnd?: BucketOrigin["backupEnd"];
   /** It is the bucket exactly as it was at the wanted moment. */
   readonly isOfMoment?: true | undefined;
+  /** Of a backup that only supplies evidence: its earlier messages are known from other backups. */
+  readonly firstSequence?: number | undefined;
 }
 
 /**
