@@ -92,7 +92,7 @@ describe("the safety backups of a recovery step", () => {
       const directory = writeBackup(join(home, "saved"), archive, { format: "v1", config: facts.config });
       const killed = await open();
       await killed.safety.noteSaved({ ...swap, keepOrder: true }, savedStream({ directory }));
-      const { safety } = await open({ memory: [{ ...pending, owed: killed.pendingRestore() }] });
+      const { safety } = await open({ memory: [{ ...pending, owed: killed.pendingRestore() ?? null }] });
       const merge = await safety.unfinished("ONE");
       for (const source of merge?.saved ?? []) await source.close();
       assert.equal(merge?.keepOrder, true);
