@@ -60,7 +60,7 @@ describe("a marked secret in every place that takes one", () => {
         {
           alarms: `{slack: ${web}/${mark}, webhook: {url: "${hooks.url}", token: "é${mark}", password_file: ${mark}}}`,
         },
-        { alarms: `{webhook: {url: "${hooks.url}", headers: {X-Key: "${mark}\\n2"}, token file: secret}}` },
+        { alarms: `{webhook: {url: "${hooks.url}", headers: {X-Key: "${mark}\\n2"}, token_file: secret}}` },
         { password_command: `|${mark}` },
         { alarms: `{slack: "http://ops:${mark}@${web}/302/${mark}?to=/${mark}"}`, heartbeat: `${hooks.url}/${mark}` },
       ];

@@ -31,7 +31,7 @@ describe("relight agent test-alarm", () => {
     const alarms = {
       name: "prod-eu",
       link,
-      slack: { url: `${hooks.url}/slack`, "token file": "token" },
+      slack: { url: `${hooks.url}/slack`, token_file: "token" },
       alertmanager: hooks.url.replace("//", "//ops:p%40ss@"),
       webhook: [
         { url: `${hooks.url}/one`, token: "abc", headers: { "X-Api-Key": "key" } },
