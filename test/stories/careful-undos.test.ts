@@ -63,7 +63,7 @@ describe("what an undo says, and what it leaves alone", () => {
       await begin("new");
       await fetchMessages(stage.nc, retention, "work", 1);
       assert.match(
-        await stage.expect(0, "undo", retention, "--dry-run"),
+        await stage.expect(0, "undo", retention, "--dry-run", "--verbose"),
         /stop consumer applications first.*--append/s,
       );
     });
