@@ -219,7 +219,7 @@ describe("the guide", { concurrency: true }, () => {
     const stepsOf = (...steps: readonly string[]) =>
       steps
         .flatMap(runbookBlocks)
-        .flatMap((one) => (one.startsWith("relight ") ? one.replace("--site prod", "--site hub") : []));
+        .flatMap((one) => (one.startsWith("relight ") ? one.replace(/(--site|site move) prod/, "$1 hub") : []));
     await paste(reader, 0, ...stepsOf("6."));
     await agent.stop();
     await site.wipeHub();

@@ -349,19 +349,15 @@ describe("the surroundings of an undo", () => {
     );
   });
 
-  it("says that appended jobs are gone again, and brings them back with --at", widens, async () => {
+  it("restores appended jobs that a second purge has removed", widens, async () => {
     await stage.create("Q", { retention: "workqueue" });
     await createConsumer(stage.nc, "Q", { durable_name: "work" });
     const old = await stage.publish("Q.old", "old", 5);
     await stage.expect(0, "backup", "Q");
-    const moment = new Date().toISOString();
     await purgeStream(stage.nc, "Q");
     await stage.expect(0, "undo", "Q", "--append", "--yes");
     await purgeStream(stage.nc, "Q");
-    const plan = await stage.expect(0, "undo", "Q", "--append", "--dry-run");
-    assert.match(plan, /skipping 5 messages.*relight undo Q --at /s);
-    assert.doesNotMatch(plan, /from an earlier append/);
-    await stage.expect(0, "undo", "Q", "--append", "--yes", "--at", moment);
+    await stage.expect(0, "undo", "Q", "--append", "--yes");
     assert.deepEqual(await stage.texts("Q"), old);
   });
 
