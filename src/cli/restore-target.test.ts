@@ -73,7 +73,7 @@ describe("a configuration with all accounts and one context for each", () => {
     const backup = await relight("backup --context shop");
     const [, printed] = /^ +relight (undo .*)$/m.exec(backup.stdout + backup.stderr) ?? [];
     assert.equal(printed, "undo BANK/PURGED", backup.stdout + backup.stderr);
-    const { stdout } = await succeed(`${printed} --yes`);
+    const { stdout } = await succeed(`${printed} --yes --verbose`);
     assert.match(stdout, /^Target: account BANK$/m);
     assert.doesNotMatch(stdout, /^Source:/m);
     assert.match(stdout, /relight restore \S+ BANK\/PURGED --if-exists replace --dry-run$/m);
