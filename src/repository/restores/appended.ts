@@ -16,15 +16,28 @@ export type OriginalRun = readonly [first: number, last: number, firstTime: stri
 /** Spans this close are joined: reading a few unrelated messages costs less than tracking many spans. */
 const maxSpanGap = 1_000;
 
-/** Returns one entry for each stream, with as few runs and spans as possible. Pure. */
+/** Joins the parts of one append: one entry for each stream, with as few runs and spans as possible. Pure. */
 export function joinAppended(entries: readonly Appended[]): Appended[] {
   const byStream = Map.groupBy(entries, ({ created }) => created);
   return Array.from(byStream, ([created, ofStream]) => ({
     created,
     at: joinSpans(ofStream.flatMap(({ at }) => at)),
-    originals: joinRuns(ofStream.flatMap(({ originals }) => originals)),
+    originals: joinRuns(
+      ofStream.flatMap(({ originals }) => originals),
+      (run, next) => isAdjacent(run, next) || overlaps(run, next),
+    ),
   }));
 }
+
+/**
+ * The runs of several appends, in order. Adjacent ones stay apart: after a rollback they can be of different histories,
+ * and a joined run would span messages that no append has had. Pure.
+ */
+export const listOriginals = (appends: readonly Appended[]): OriginalRun[] =>
+  joinRuns(
+    appends.flatMap(({ originals }) => originals),
+    overlaps,
+  );
 
 function joinSpans(spans: readonly Span[]): Span[] {
   const joined: { first: number; last: number }[] = [];
@@ -36,7 +49,10 @@ function joinSpans(spans: readonly Span[]): Span[] {
   return joined.map(({ first, last }) => [first, last]);
 }
 
-function joinRuns(runs: readonly OriginalRun[]): OriginalRun[] {
+function joinRuns(
+  runs: readonly OriginalRun[],
+  canJoin: (run: OriginalRun, next: OriginalRun) => boolean,
+): OriginalRun[] {
   const joined: OriginalRun[] = [];
   for (const run of runs.toSorted(byTimeAndSequence)) {
     const previous = joined.at(-1);
@@ -46,12 +62,11 @@ function joinRuns(runs: readonly OriginalRun[]): OriginalRun[] {
   return joined;
 }
 
-function canJoin([first, last, , lastTime]: OriginalRun, [nextFirst, , nextFirstTime]: OriginalRun): boolean {
-  const isAdjacent = nextFirst === last + 1;
-  // Another backup may number the same messages differently, so both sequences and times must overlap.
-  const overlaps = first <= nextFirst && nextFirst <= last && BigInt(nextFirstTime) <= BigInt(lastTime);
-  return isAdjacent || overlaps;
-}
+const isAdjacent = ([, last]: OriginalRun, [nextFirst]: OriginalRun): boolean => nextFirst === last + 1;
+
+/** Another backup may number the same messages differently, so both sequences and times must overlap. */
+const overlaps = ([first, last, , lastTime]: OriginalRun, [nextFirst, , nextFirstTime]: OriginalRun): boolean =>
+  first <= nextFirst && nextFirst <= last && BigInt(nextFirstTime) <= BigInt(lastTime);
 
 function extendRun(run: OriginalRun, [, nextLast, , nextLastTime]: OriginalRun): OriginalRun {
   const [first, last, firstTime] = run;

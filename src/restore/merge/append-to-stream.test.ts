@@ -73,6 +73,48 @@ describe("an append", () => {
     });
   }
 
+  it("does not take the jobs that a rollback has removed for those that it has appended", async () => {
+    const scene = new MergeScene({ retention: "workqueue" });
+    scene.publish(4);
+    const beforeRollback = scene.source(await scene.backUp(), { relation: "before" });
+    scene.stream.remove(3, 4);
+    scene.stream.lastSequence = 2;
+    scene.publish(2);
+    const afterRollback = scene.source(await scene.backUp(), { relation: "before" });
+    scene.recreate();
+    await append(scene, { sources: [afterRollback] });
+    const withCopies = scene.source(await scene.backUp(), { relation: "before" });
+    await append(scene, { sources: [beforeRollback, withCopies] });
+    assert.deepEqual(scene.stream.texts, ["m1", "m2", "m5", "m6", "m3", "m4"]);
+  });
+
+  it("does not take jobs for appended that lie between two appends with adjacent sequences", async () => {
+    const scene = new MergeScene({ retention: "workqueue" });
+    const rollBackTo = async (last: number) => {
+      const source = scene.source(await scene.backUp(), { relation: "before" });
+      Object.assign(scene.stream, { messages: scene.stream.messages.slice(0, last), lastSequence: last });
+      scene.stream.messageIds.clear();
+      return source;
+    };
+    scene.publish(2);
+    await append(scene, { sources: [await rollBackTo(1)] });
+    await rollBackTo(1);
+    scene.publish(2);
+    await append(scene, { sources: [await rollBackTo(2)] });
+    await append(scene, { sources: [await rollBackTo(1)] });
+    assert.deepEqual(scene.stream.texts, ["m1", "m3", "m4"]);
+  });
+
+  it("repeats no finished job if a later backup has the copies of the others", async () => {
+    const scene = await afterLoss({ retention: "workqueue" });
+    const beforeLoss = scene.source(await scene.lastBackup(), { relation: "before" });
+    await append(scene);
+    scene.stream.remove(2, 3);
+    scene.stream.messageIds.clear();
+    await append(scene, { sources: [beforeLoss, scene.source(await scene.backUp(), { relation: "before" })] });
+    assert.deepEqual(scene.stream.texts, ["m5", "m3", "m4"]);
+  });
+
   for (const isRecorded of [true, false]) {
     it(`from a directory is known to a later merge from the repository (recorded: ${isRecorded})`, async () => {
       const scene = await afterLoss({ retention: "workqueue" });

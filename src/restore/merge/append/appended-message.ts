@@ -33,3 +33,9 @@ export function appendedHeaders({ sequence, time, headers }: Message, to: Append
   const own = userHeaders(headers).replace(/^Relight-Original-.*\r\n/gm, "");
   return Buffer.from(`NATS/1.0\r\n${lines.join("")}${own}\r\n`, "latin1");
 }
+
+/** The message that an append has copied, from the id that `appendedHeaders` gave the copy. Pure. */
+export function findCopiedOriginal(headers: Message["headers"]): Original | undefined {
+  const [, time, sequence] = /^relight-.+-(\d+)-(\d+)$/.exec(fieldOf(headers, "Nats-Msg-Id") ?? "") ?? [];
+  return time ? { time: BigInt(time), sequence: Number(sequence) } : undefined;
+}

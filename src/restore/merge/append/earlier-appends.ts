@@ -1,4 +1,5 @@
 import type { EntryBatch } from "../../../formats/archive/archive-sink.ts";
+import { messagesOf } from "../../../formats/message-batches.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import { SequenceSetBuilder } from "../../../formats/sequence-set-builder.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
@@ -6,14 +7,14 @@ import { removesAcknowledged } from "../../../jetstream/limit-of.ts";
 import { interimNames } from "../../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import type { Repository } from "../../../repository/repository.ts";
-import { type Appended, joinAppended, type OriginalRun } from "../../../repository/restores/appended.ts";
+import { type Appended, listOriginals, type OriginalRun } from "../../../repository/restores/appended.ts";
 import { type RestoreRecord, readRestores } from "../../../repository/restores/restore-records.ts";
 import { type History, readOnly } from "../../../source/merge/history.ts";
 import { drain } from "../../../source/read-edited.ts";
 import type { Context } from "../../../system/context.ts";
 import type { RestoreTarget } from "../../plan/restore-plan.ts";
 import { targetStreams } from "../../plan/target-streams.ts";
-import type { Original } from "./appended-message.ts";
+import { findCopiedOriginal, type Original } from "./appended-message.ts";
 import { type FoundReceipts, readReceipts } from "./receipts.ts";
 
 /** What is known of the appends to one stream. */
@@ -64,8 +65,7 @@ export class EarlierAppends {
     got = [...(this.#againIfGone ? [] : got), ...(receipts?.appended ?? [])];
     const isQueue = removesAcknowledged(config);
     const own = got.filter((one) => isQueue && Date.parse(one.created) === Date.parse(created));
-    const originals = joinAppended(own.map((one) => ({ ...one, created }))).flatMap((one) => one.originals);
-    return { originals, receipts };
+    return { originals: listOriginals(own), receipts };
   }
 
   async #read(): Promise<ReadonlyMap<string, readonly RestoreRecord[]>> {
@@ -78,6 +78,10 @@ interface Run {
   readonly last: Original;
   /** The sequences of the history's messages that were stored between the two. */
   readonly sequences: SequenceRanges;
+  /** How many of its messages the history has as appended copies. */
+  copies: number;
+  /** The history has the run's last message, or its copy. */
+  hasLast: boolean;
 }
 
 /**
@@ -96,19 +100,25 @@ export async function findAppendedJobs(
       first: { sequence: first, time: BigInt(firstTime) },
       last: { sequence: last, time: BigInt(lastTime) },
       sequences: new SequenceRanges(),
+      copies: 0,
+      hasLast: false,
     }),
   );
-  let newest: Original = { sequence: 0, time: 0n };
-  const take = ({ rows, count }: EntryBatch): void => {
-    for (let row = 0; row < count; row++) {
-      const job = { sequence: rows.sequence[row] as number, time: rows.timestamp[row] as bigint };
+  const byLastTime = Map.groupBy(runs, ({ last }) => last.time);
+  const take = (batch: EntryBatch): void => {
+    for (const job of messagesOf(batch)) {
       findRun(job, runs)?.sequences.append(job.sequence);
-      if (isBefore(newest, job)) newest = job;
+      // A merge of several backups has a job's appended copy in its place.
+      const original = findCopiedOriginal(job.headers);
+      const copiedRun = original && findRun(original, runs);
+      if (copiedRun) copiedRun.copies++;
+      for (const { time } of original ? [job, original] : [job])
+        for (const run of byLastTime.get(time) ?? []) run.hasLast = true;
     }
   };
   await drain(readOnly(older.source, older.sequences, take, { signal }));
   const appended = new SequenceSetBuilder();
-  for (const { sequences } of runs.filter((run) => isOfSameBranch(run, newest)))
+  for (const { sequences } of runs.filter(isOfSameBranch))
     for (const [first, last] of sequences)
       for (let sequence = first; sequence <= last; sequence++) appended.add(sequence);
   return appended.build().intersection(lacking);
@@ -116,13 +126,14 @@ export async function findAppendedJobs(
 
 /**
  * A run names only its ends. If it spans a rollback, the jobs that the rollback has taken lie between them too, although
- * no append has had them. Their backup ends inside the run, and a merge of both branches has too many or renumbered jobs.
+ * no append has had them. Their backup lacks the run's last job, and a merge of both branches has too many or renumbered jobs.
  * In doubt, a job runs again.
  */
-function isOfSameBranch({ first, last, sequences }: Run, newest: Original): boolean {
-  if (newest.time < last.time) return false;
+function isOfSameBranch({ first, last, sequences, copies, hasLast }: Run): boolean {
+  const surplus = sequences.count + copies - (last.sequence - first.sequence + 1);
+  if (!hasLast || surplus > 0) return false;
   const keepsNumbers = sequences.first >= first.sequence && sequences.last <= last.sequence;
-  return keepsNumbers || sequences.count === last.sequence - first.sequence + 1;
+  return keepsNumbers || surplus === 0;
 }
 
 const isBefore = (one: Original, other: Original): boolean =>
