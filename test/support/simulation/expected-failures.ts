@@ -66,6 +66,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["republished-out-of-order"],
   },
   {
+    cause: "after several losses, a merge refuses to renumber the middle of a stream that has a mirror or source",
+    codes: ["not-restored", "alarm-stays"],
+    after: ["renumbers-the-middle"],
+  },
+  {
     cause: "a merge refuses a loss after the merge of an older one, or of a renamed account",
     codes: ["not-restored", "alarm-stays"],
     after: ["older-loss-undone-first"],

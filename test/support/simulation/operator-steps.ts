@@ -336,6 +336,8 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
       installation.note("mirror-of-turned-over-origin", key);
     if (message.includes("changed their timestamps") && installation.has("merged-snapshot", key))
       installation.note("republished-out-of-order", key);
+    if (message.includes("renumber messages in the middle") && installation.countResets(key) > 1)
+      installation.note("renumbers-the-middle", key);
     const isRenamedAndReset = installation.has("rename-account") && installation.countResets(key) > 1;
     if (isMisaligned && (isRenamedAndReset || installation.has("merged-snapshot", key)))
       installation.note("older-loss-undone-first", key);
