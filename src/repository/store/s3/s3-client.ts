@@ -7,6 +7,7 @@ import { homeDirectory } from "../../../system/home-directory.ts";
 import { ProxyFailure, proxyFor, proxyHeaders, TunnelAgent } from "../../../system/proxies.ts";
 import type { Encryption } from "./s3-encryption.ts";
 import { CredentialsFailure } from "./s3-errors.ts";
+import { keepResponseDates } from "./s3-response-date.ts";
 import { useSignals } from "./s3-signals.ts";
 
 export type Sdk = typeof import("@aws-sdk/client-s3");
@@ -99,6 +100,7 @@ export async function openClient(settings: ClientSettings, region?: string): Pro
   useMd5(client);
   markMistimedRequests(client);
   useHttpProxy(client);
+  keepResponseDates(client);
   useSignals(client);
   const { accessKeyId, secretAccessKey, sessionToken } = await credentialsOf(client);
   return { sdk, client, region, fingerprint: md5Of(`${accessKeyId} ${secretAccessKey} ${sessionToken}`) };

@@ -3,6 +3,7 @@ import type { ListedObject, Page, PageQuery } from "../remote/remote-service.ts"
 import { RemoteFailure } from "../remote/remote-service.ts";
 import type { ArchiveTier } from "../store.ts";
 import type { S3Call } from "./s3-client.ts";
+import { responseDate } from "./s3-response-date.ts";
 
 /** GLACIER_IR is missing on purpose: its objects can be read at once. */
 const archiveTiers: readonly ArchiveTier[] = [
@@ -27,20 +28,10 @@ export async function listObjects(
   { prefix, from, token, size }: PageQuery,
 ): Promise<Page> {
   const input = { Bucket, Prefix: prefix, StartAfter: from, ContinuationToken: token, MaxKeys: size };
-  const command = new sdk.ListObjectsV2Command(input);
-  let date: Date | undefined;
-  // The SDK's result has no headers.
-  command.middlewareStack.add(
-    (next) => async (args) => {
-      const result = await next(args);
-      date = new Date((result.response as { readonly headers: Record<string, string> }).headers.date ?? "");
-      return result;
-    },
-    { step: "build" },
-  );
-  const { Contents = [], NextContinuationToken, IsTruncated } = await send(command);
+  const result = await send(new sdk.ListObjectsV2Command(input));
+  const { Contents = [], NextContinuationToken, IsTruncated } = result;
   if (IsTruncated && !NextContinuationToken) throw cutShort();
-  return { objects: Contents.map(listed), next: NextContinuationToken, date };
+  return { objects: Contents.map(listed), next: NextContinuationToken, date: responseDate(result) };
 }
 
 export async function listVersions(
