@@ -72,6 +72,19 @@ describe("the runbook for a site that is gone", () => {
     assert.deepEqual(compareSites(before, await readSite(site)), []);
   });
 
+  it("keeps backing up through the restore's node if the move connects to another one", async () => {
+    await using site = await TestSite.start({ version: "2.15", size: 3, accounts: ["SHOP"] });
+    await addStream(site, "SHOP/ORDERS", 5, { num_replicas: 3 });
+    const reader = await prepare(site);
+    await site.wipeHub();
+    const [first, second] = site.servers.map(({ url }) => ({ ...reader, url }));
+    const [move = "", backup = ""] = relightBlocks("6.").join("").split("\n");
+    assert.match(move, /site move/);
+    await paste(first ?? assert.fail(), 0, ...relightBlocks("5."));
+    await paste(second ?? assert.fail(), 0, move);
+    assert.match(await paste(first ?? assert.fail(), 0, `${backup} --site prod`), /^Snapshot /m);
+  });
+
   it("starts the servers from the backup when their configuration is lost too", widens, async () => {
     const version = "2.15";
     const accounts = ["SHOP", "operator-tools"];

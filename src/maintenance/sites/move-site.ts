@@ -8,7 +8,7 @@ import { restoresFrom, takeServers } from "../../backup/site/take-servers.ts";
 import { ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { type SeenServer, serversText } from "../../jetstream/seen-server.ts";
-import { currentServers, isStillThere, type KnownSite, type Stay } from "../../repository/known-site.ts";
+import { currentServers, isStillThere, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
 import { listLog } from "../../repository/log/log-names.ts";
 import { readSetAsideBackups, type SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -112,12 +112,30 @@ async function planMove(
   const isRecognised = isThere || (best?.kind === "site" && best.site === site && best.kinship?.kind !== "nothing");
   return {
     site,
-    servers: [...holders.filter((one) => isStillThere(one, servers)).flatMap(currentServers), ...servers],
+    servers: [
+      ...holders.filter((one) => isStillThere(one, servers)).flatMap(currentServers),
+      ...(to instanceof LiveSite ? await findRunningPeers(site, to) : []),
+      ...servers,
+    ],
     holders,
     own: site.stays.filter(({ since }) => (displacedAt ? since < displacedAt : isRecognised)),
     asideFrom: isFailback ? undefined : asideFrom,
     isRefuted: matcher?.refuted.includes(site) === true,
   };
+}
+
+/**
+ * The site's known processes that run in the connected cluster, such as the node that a restore has just used. If the
+ * move recorded one as left, every later backup that connects to it would be refused.
+ */
+async function findRunningPeers(site: KnownSite, live: LiveSite): Promise<readonly SeenServer[]> {
+  const isPeer = ({ id, cluster }: SeenServer): boolean =>
+    cluster !== undefined && live.servers.some((server) => server.cluster === cluster && server.id !== id);
+  const peers = serversOf(site).filter(isPeer);
+  if (peers.length === 0) return [];
+  // No id is awaited, because the first awaited response would end the wait for the others.
+  const running = await live.runningServers([]);
+  return peers.filter(({ id }) => running.includes(id));
 }
 
 async function newestSetAside(repository: Repository, servers: readonly SeenServer[]): Promise<string | undefined> {
