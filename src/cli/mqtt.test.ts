@@ -27,7 +27,7 @@ describe("the server's MQTT", () => {
     const result = await site.paste(3, steps);
     assert.match(result, /Action required: .*MQTT will not work until you restart the server/);
     const [, until] =
-      /\$MQTT_msgs: messages written between the backup and the restore, .*(?: to|\(around|\(up to) (.*)\)/.exec(
+      /\$MQTT_msgs[^:]*: messages written between the backup and the restore, .*(?: to|\(around|\(up to) (.*)\)/.exec(
         result,
       ) ?? [];
     assert.ok(Date.parse(until ?? "") >= keptAway, `MQ-9: ${result}`);

@@ -88,7 +88,7 @@ describe("a tail on new servers", () => {
           /Older messages of ORDERS have not been restored/,
         );
       }
-      const said = await shared.ends(0, west, `${ownWords(history?.command).join(" ")} --yes`);
+      const said = await shared.ends(0, west, `${ownWords(history?.command).join(" ")} --yes --verbose`);
       assert.deepEqual(await read(west.url), texts);
       await shared.ends(0, undefined, "status");
       await shared.ends(0, undefined, ownWords(/relight release .*/.exec(said)?.[0]).join(" "));

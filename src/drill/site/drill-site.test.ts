@@ -46,7 +46,8 @@ async function drillWithoutOperator({ repository, server }: MergeScene, streams:
     gaps: [],
     listsAll: true,
   };
-  const source = { survey: async () => survey, open: async () => server.session } as unknown as SiteSource;
+  const system = server.session.api.connection;
+  const source = { system, survey: async () => survey, open: async () => server.session } as unknown as SiteSource;
   await backupToRepository(repository, source, { tool });
   return await drill(repository);
 }
