@@ -33,6 +33,8 @@ describe("an append that other streams store too", () => {
     const { config } = await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.M");
     await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1, discard: "new", max_msgs: 71 });
     assert.match(await refusal(), /"M" would exceed its limits/);
+    await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1, max_msgs_per_subject: 71 });
+    assert.match(await refusal(), /"M" could exceed max_msgs_per_subject.*--no-append/s);
     await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1 });
     assert.match(await refusal(), /"M" has no space for its copy of the messages .* storage limit/);
     await purgeStream(stage.nc, "M");

@@ -93,26 +93,32 @@ describe("the surroundings of an undo", () => {
     assert.deepEqual(await settingsOf("KEPT"), [undefined, 50e9, undefined]);
   });
 
-  it("MG-47: a stream that an append has filled through republish is named", widens, async () => {
-    await stage.create("SMALL", { subjects: ["small.>"], max_msgs: 30 });
-    await purged(stage, "R", { republish: { src: ">", dest: "small.>" } });
-    assert.match(await stage.expect(3, "undo", "R", "--append", "--yes"), /"SMALL" reached max_msgs and evicted/);
-  });
-
   it(
-    "MG-47: so is one that was full before, one with a limit for each subject, and a copy of such a one",
+    "MG-38: an append that would overfill a stream through republish is refused, and a swap is not",
     widens,
     async () => {
-      await stage.create("ROLLING", { subjects: ["rolling.>"], max_msgs: 20 });
-      await createStream(stage.nc, { name: "LAST", sources: [{ name: "ROLLING" }], max_msgs_per_subject: 2 });
-      await purged(stage, "R2", { republish: { src: ">", dest: "rolling.>" } });
-      const said = await stage.expect(3, "undo", "R2", "--append", "--yes");
-      assert.match(said, /"ROLLING" reached max_msgs and evicted.*"LAST" reached max_msgs_per_subject and evicted/s);
+      await stage.create("SMALL", { subjects: ["small.>"], max_msgs: 30 });
+      await purged(stage, "R", { republish: { src: ">", dest: "small.>" } });
+      const { state } = await stage.info("SMALL");
+      assert.match(
+        await stage.expect(1, "undo", "R", "--append", "--yes"),
+        /"SMALL" could exceed max_msgs.*--no-append/s,
+      );
+      await stage.expect(0, "undo", "R", "--no-append", "--yes");
+      assert.deepEqual((await stage.info("SMALL")).state, state);
     },
   );
 
+  it("MG-38: so is one that would overfill a subject in a copy of such a stream", widens, async () => {
+    await stage.create("ROLLING", { subjects: ["rolling.>"] });
+    await createStream(stage.nc, { name: "LAST", sources: [{ name: "ROLLING" }], max_msgs_per_subject: 2 });
+    await purged(stage, "R2", { republish: { src: ">", dest: "rolling.>" } });
+    await eventually(async () => assert.equal((await stage.info("LAST")).state.messages, 2));
+    assert.match(await stage.expect(1, "undo", "R2", "--append", "--yes"), /"LAST" could exceed max_msgs_per_subject/);
+  });
+
   it(
-    "MG-47: so is a subject that refuses messages, but no limit that is far away, and a small queue refuses the append",
+    "MG-47: a subject that refuses messages is named, but no limit that is far away, and a small queue refuses the append",
     widens,
     async () => {
       const perSubject = { max_msgs_per_subject: 25, discard: "new", discard_new_per_subject: true };

@@ -52,7 +52,8 @@ export async function planMerge(
     const choice = { choices: options, target, relatives: order.relatives, isBegun: facts.isAppendBegun };
     // Only the plan of an append reads the lost messages themselves, so it is made on demand.
     const appendCase = appendCaseOf(defaultPlan, choice);
-    const chosen = chooseMergeMethod(defaultPlan, appendCase && (await planAppend(options, appendCase)), choice);
+    const append = appendCase && (await planAppend(options, session.api, appendCase));
+    const chosen = chooseMergeMethod(defaultPlan, append, choice);
     const planned = chosen.append ? withAppendedTimersWarning(chosen) : chosen;
     if (!options.missed || order.unfinished) return planned;
     return {

@@ -1,8 +1,8 @@
-import { ignoring } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { AccountInfo, StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { limitOf, removesAcknowledged } from "../../../jetstream/limit-of.ts";
+import { readSubjectCounts } from "../../../jetstream/subject-counts.ts";
 import { countText } from "../../../text/text.ts";
 import { freeBytes } from "../../plan/account-limits.ts";
 import type { Findings } from "../../plan/fault.ts";
@@ -17,9 +17,6 @@ export interface Room {
   readonly full?: readonly string[] | undefined;
 }
 
-/** One answer of the server lists this many. */
-const maxSubjects = 100_000;
-
 /** Never throws. */
 export async function readCapacity(api: JetStreamApi, info: StreamInfo): Promise<Room> {
   const { config, state } = info;
@@ -27,12 +24,8 @@ export async function readCapacity(api: JetStreamApi, info: StreamInfo): Promise
   const subjects = state.num_subjects ?? 0;
   if (!Number.isFinite(most) || state.messages - subjects < most - 1) return { info, fullSubjects: 0 };
   if (most === 1) return { info, fullSubjects: subjects };
-  if (subjects > maxSubjects) return { info, fullSubjects: undefined };
-  const listed = await api
-    .request<StreamInfo>(`STREAM.INFO.${config.name}`, { subjects_filter: ">" })
-    .catch(ignoring());
-  const counts = listed && Object.entries((listed.state.subjects ?? {}) as Readonly<Record<string, number>>);
-  const full = counts?.flatMap(([subject, count]) => (count >= most ? subject : []));
+  const counts = await readSubjectCounts(api, info);
+  const full = counts && [...counts].flatMap(([subject, count]) => (count >= most ? subject : []));
   return { info, fullSubjects: full?.length, full };
 }
 

@@ -11,6 +11,7 @@ import type { Fault } from "../../plan/fault.ts";
 import { copyName, type LiveCopy } from "../../plan/live-copies.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
 import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
+import type { Eviction } from "./receivers.ts";
 
 const refusal = (text: string, hint = `Pass ${Flag.noAppend} to rebuild the stream instead.`): Refusal => ({
   code: "append",
@@ -69,6 +70,12 @@ export const fullReceiverRefusal = ({ name }: StreamConfig): Refusal =>
     `Raise the limits of "${name}", or pass ${Flag.noAppend} to rebuild the stream instead.`,
   );
 
+export const evictionRefusal = ({ config: { name }, limit }: Eviction): Refusal =>
+  refusal(
+    `downstream stream "${name}" could exceed ${limit} and evict messages`,
+    `Raise ${limit} of "${name}", or pass ${Flag.noAppend} to rebuild the stream instead.`,
+  );
+
 /** An interest stream acknowledges such messages, and keeps none. */
 export const unwantedRefusal = (count: number): Refusal =>
   refusal(
@@ -80,12 +87,14 @@ interface SetOff {
   readonly config: StreamConfig;
   /** The streams that copy from it. */
   readonly copies: readonly string[];
+  /** Those of them that are in another account or domain. */
+  readonly unchecked: readonly string[];
   /** Some of the messages have `Nats-Rollup`. */
   readonly hasRollups: boolean;
 }
 
 /** What else a publish sets off. Pure. */
-export function appendWarnings({ config, copies, hasRollups }: SetOff): string[] {
+export function appendWarnings({ config, copies, unchecked, hasRollups }: SetOff): string[] {
   const { dest } = republishOf(config);
   const names = shortNameList(copies.map((name) => `"${name}"`));
   return [
@@ -97,11 +106,9 @@ export function appendWarnings({ config, copies, hasRollups }: SetOff): string[]
     ...(copies.length > 0
       ? [`the appended messages will also be copied to ${names}, even if the originals are already there`]
       : []),
-    ...(dest || copies.length > 0
-      ? [
-          "make sure that downstream streams have space for the appended messages. Otherwise, their limits will remove older messages",
-        ]
-      : []),
+    ...unchecked.map(
+      (name) => `make sure that "${name}" has space for the appended messages. Its limits cannot be checked`,
+    ),
     ...(overwritesMessages(config) ? ["clients that read the last message on a subject may get an old value"] : []),
     ...(hasRollups
       ? ["Nats-Rollup headers are removed from appended messages so that newer messages are not deleted"]

@@ -4,7 +4,9 @@ import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import { SubjectPattern, subjectsOverlap } from "../../../formats/subjects/subject-pattern.ts";
 import type { AccountInfo, StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
 import { subjectsOf } from "../../../jetstream/consumer-filters.ts";
+import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { limitOf, overheadBytes, removesAcknowledged } from "../../../jetstream/limit-of.ts";
+import { readSubjectCounts } from "../../../jetstream/subject-counts.ts";
 import { type History, readOnly } from "../../../source/merge/history.ts";
 import type { MergedConsumer } from "../../../source/merge/merge-consumers.ts";
 import type { Merge } from "../../../source/merge/merge-histories.ts";
@@ -23,6 +25,7 @@ import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
 import { serverNow } from "../keys/prepare-keys.ts";
 import {
   appendWarnings,
+  evictionRefusal,
   fullReceiverRefusal,
   lastValueRefusal,
   messageChecker,
@@ -66,7 +69,7 @@ export interface AppendCase {
 }
 
 /** Reads and verifies the lost messages, and no others. Throws what the source throws. */
-export async function planAppend(context: Context, given: AppendCase): Promise<PlannedAppend> {
+export async function planAppend(context: Context, api: JetStreamApi, given: AppendCase): Promise<PlannedAppend> {
   const { merge, live, target, copies } = given;
   const { older, alignment, returning } = merge;
   const { config } = live.info;
@@ -121,6 +124,8 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   });
   if (receivers.refusing) against ??= fullReceiverRefusal(receivers.refusing);
   if (receivers.overwritten) against ??= lastValueRefusal(receivers.overwritten);
+  const eviction = await receivers.findEviction((info) => readSubjectCounts(api, info));
+  if (eviction) against ??= evictionRefusal(eviction);
   if (config.retention === "interest" && unwanted > 0) against ??= unwantedRefusal(unwanted);
 
   const outcomes = new Map(given.outcomes.map((one) => [one.name, one]));
@@ -151,7 +156,12 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     warnings: [
       ...notesWithFaults({ faults: given.faults }),
       ...fullWarnings(config, after, true),
-      ...appendWarnings({ config, copies: copies.filter((name) => reach.get(name)?.messages !== 0), hasRollups }),
+      ...appendWarnings({
+        config,
+        copies: copies.filter((name) => reach.get(name)?.messages !== 0),
+        unchecked: copies.filter((name) => !reach.has(name)),
+        hasRollups,
+      }),
       ...expiryWarnings(comingBack, config),
       ...(staysGone.length > 0 ? [notBack] : []),
       ...(replaced.length > 0

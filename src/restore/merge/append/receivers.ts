@@ -5,6 +5,7 @@ import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
 import { transformsOf } from "../../../jetstream/copies/source-positions.ts";
 import { limitOf, overheadBytes, removesAcknowledged } from "../../../jetstream/limit-of.ts";
 import { republishOf } from "../../../jetstream/republish-of.ts";
+import type { SubjectCounts } from "../../../jetstream/subject-counts.ts";
 import { type Reach, receivingStreams, republishTargets } from "../../plan/receiving-streams.ts";
 
 /** About what the server's own headers add on the way to a source or a target of `republish`, beside the subject. */
@@ -16,11 +17,19 @@ interface Receiver {
   /** The subjects that reach it. One that gets the messages through another stream may get any. */
   readonly filters: readonly SubjectPattern[];
   readonly getsPayloads: boolean;
-  /** Those of the messages so far. Undefined if it may change them, or if they are too many. */
-  subjects: Set<string> | undefined;
+  /** The messages so far, by subject. Undefined if it may change the subjects, or if they are too many. */
+  subjects: Map<string, number> | undefined;
   messages: number;
   bytes: number;
 }
+
+/** A downstream stream that would remove messages which it has now, to make room for the appended ones. */
+export interface Eviction {
+  readonly config: StreamConfig;
+  readonly limit: "max_msgs" | "max_bytes" | "max_msgs_per_subject";
+}
+
+type CountReader = (info: StreamInfo) => Promise<SubjectCounts | undefined>;
 
 /** The other streams of the account that store an appended message too, and what the append brings them. */
 export class Receivers {
@@ -40,7 +49,7 @@ export class Receivers {
         links.flatMap(transformsOf).every(({ src, dest }) => dest === ">" || dest === src);
       return {
         info,
-        subjects: keepsSubjects ? new Set() : undefined,
+        subjects: keepsSubjects ? new Map() : undefined,
         filters: (filters.length > 0 ? filters : [">"]).map((text) => new SubjectPattern(text)),
         getsPayloads: links.length > 0 || !isTarget || !headers_only,
         messages: 0,
@@ -61,7 +70,8 @@ export class Receivers {
       const unsent = receiver.getsPayloads ? 0 : payload.length;
       const size = bytes - unsent + (config.mirror ? 0 : addedBytes + subject.length);
       receiver.messages++;
-      if ((receiver.subjects?.add(subject).size ?? 0) > maxSubjects) receiver.subjects = undefined;
+      receiver.subjects?.set(subject, (receiver.subjects.get(subject) ?? 0) + 1);
+      if ((receiver.subjects?.size ?? 0) > maxSubjects) receiver.subjects = undefined;
       receiver.bytes += overheadBytes(config, true) + subject.length + size;
       const most = limitOf(config.max_msg_size);
       if (size > most && headers.length + payload.length - unsent <= most) tooSmall ??= config;
@@ -71,11 +81,23 @@ export class Receivers {
 
   /** A stream that lacks the room, and would then refuse or drop live messages. */
   get refusing(): StreamConfig | undefined {
-    const lacksRoom = ({ info: { config, state }, messages, bytes }: Receiver): boolean =>
-      (config.discard === "new" || removesAcknowledged(config)) &&
-      messages > 0 &&
-      (state.messages + messages > limitOf(config.max_msgs) || state.bytes + bytes > limitOf(config.max_bytes));
+    const lacksRoom = (receiver: Receiver): boolean => {
+      const { config } = receiver.info;
+      return (config.discard === "new" || removesAcknowledged(config)) && exceededTotal(receiver) !== undefined;
+    };
     return this.#all.find(lacksRoom)?.info.config;
+  }
+
+  /** `readCounts` is called only for streams whose totals leave the answer open. */
+  async findEviction(readCounts: CountReader): Promise<Eviction | undefined> {
+    for (const receiver of this.#all) {
+      const { config, state } = receiver.info;
+      if (receiver.messages === 0 || state.messages === 0) continue;
+      const limit = config.discard === "new" ? undefined : exceededTotal(receiver);
+      if (limit) return { config, limit };
+      if (await mayOverfillSubject(receiver, readCounts)) return { config, limit: "max_msgs_per_subject" };
+    }
+    return undefined;
   }
 
   /** A bucket, or a stream that keeps only the last message of each subject, where an old one would replace the live one. */
@@ -89,7 +111,12 @@ export class Receivers {
   }
 
   get reach(): Reach {
-    return new Map(this.#all.map(({ info, messages, subjects }) => [info.config.name, { messages, subjects }]));
+    return new Map(
+      this.#all.map(({ info, messages, subjects }) => [
+        info.config.name,
+        { messages, subjects: subjects && new Set(subjects.keys()) },
+      ]),
+    );
   }
 
   /** By how much each will grow, about. */
@@ -99,4 +126,27 @@ export class Receivers {
       bytes: Math.max(0, Math.min(bytes, limitOf(config.max_bytes) - state.bytes)),
     }));
   }
+}
+
+function exceededTotal({ info: { config, state }, messages, bytes }: Receiver): Eviction["limit"] | undefined {
+  if (messages === 0) return undefined;
+  if (state.messages + messages > limitOf(config.max_msgs)) return "max_msgs";
+  return state.bytes + bytes > limitOf(config.max_bytes) ? "max_bytes" : undefined;
+}
+
+/** Exact if the subjects on both sides are known. Otherwise it assumes that the fullest subject gets the messages. */
+async function mayOverfillSubject({ info, messages, subjects }: Receiver, readCounts: CountReader): Promise<boolean> {
+  const { config, state } = info;
+  if (config.discard_new_per_subject) return false;
+  const limit = limitOf(config.max_msgs_per_subject);
+  const maxAdded = subjects ? Math.max(...subjects.values()) : messages;
+  // Every other subject has at least one message.
+  const maxStored = state.messages - Math.max(1, state.num_subjects ?? 1) + 1;
+  if (maxStored + maxAdded <= limit) return false;
+  const counts = await readCounts(info);
+  if (!counts) return true;
+  return counts.entries().some(([subject, stored]) => {
+    const added = subjects ? (subjects.get(subject) ?? 0) : messages;
+    return stored + added > limit;
+  });
 }
