@@ -13,6 +13,10 @@ export type Limits = { readonly [Name in (typeof limitNames)[number]]?: number }
 export const overwritesMessages = (config: StreamConfig): boolean =>
   Number.isFinite(limitOf(config.max_msgs_per_subject)) || config.allow_rollup_hdrs === true;
 
+/** Whether a message can make the server remove another one, or refuse one. Pure. */
+export const hasCapacityLimits = (config: StreamConfig): boolean =>
+  [config.max_msgs, config.max_bytes, config.max_msgs_per_subject].some((limit) => Number.isFinite(limitOf(limit)));
+
 /** Whether it is a work queue or an interest stream. */
 export const removesAcknowledged = (config: { readonly retention?: unknown }): boolean =>
   (config.retention ?? "limits") !== "limits";

@@ -7,6 +7,7 @@ import { Fetcher } from "../support/bystanders/fetcher.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { purged } from "../support/purged-stream.ts";
+import { runRelight } from "../support/relight-process.ts";
 import { createConsumer, createStream, purgeStream } from "../support/stream-setup.ts";
 import { widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
@@ -103,6 +104,28 @@ it(
     assert.deepEqual(await bucket.values(), { a: "later", b: "old", c: "old", y: "new", z: "new" });
   },
 );
+
+it("KY-15: a value that only a sourcing bucket has is backed up before a restored key overwrites it", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  for (const name of ["repository", "directory"]) {
+    const bucket = await RawBucket.create(stage.nc, name, {});
+    const copy = `COPY_${name}`;
+    await createStream(stage.nc, { name: copy, sources: [{ name: bucket.stream }], max_msgs_per_subject: 1 });
+    const copyHas = (value: string) => eventually(async () => assert.deepEqual(await stage.texts(copy), [value]));
+    const isDirectory = name === "directory";
+    await bucket.put("key", "old");
+    await stage.expect(0, ...(isDirectory ? ["stream", "backup", bucket.stream, stage.path(name)] : ["backup"]));
+    await bucket.put("key", "later");
+    await copyHas("later");
+    await purgeStream(stage.nc, bucket.stream);
+    const undo = isDirectory ? ["stream", "restore", stage.path(name), "--if-exists", "merge"] : ["undo", name];
+    const said = await stage.expect(0, ...undo, "--yes");
+    await copyHas("old");
+    const [, place = ""] = new RegExp(`"${copy}"\\s+in\\s+(?:snapshot\\s+)?(\\S+)`).exec(said) ?? assert.fail(said);
+    const reading = isDirectory ? ["archive", "export", place] : ["export", place, copy, ...stage.repository];
+    assert.match((await runRelight(stage.path(""), reading)).stdout, /later|bGF0ZXI=/);
+  }
+});
 
 it("MG-50: an append gives an interest stream nothing if its consumer cannot come back", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.15" });

@@ -1,7 +1,7 @@
 import { asRelightError, isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { hasCapacityLimits, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { placeSafetyHold } from "../../repository/retention/holds.ts";
 import { clockOf } from "../../system/context.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
@@ -14,7 +14,6 @@ import { verifyCapacity } from "../swap/verify-capacity.ts";
 import { withdrawSwap } from "../swap/withdraw-swap.ts";
 import { appendMessages } from "./append/append-messages.ts";
 import type { EarlierAppends } from "./append/earlier-appends.ts";
-import { hasCapacityLimits } from "./append/live-capacity.ts";
 import type { PlannedAppend } from "./append/plan-append.ts";
 import { type LiveHistory, liveHistory } from "./live-history.ts";
 import type { PlannedMerge } from "./planned-merge.ts";

@@ -1,4 +1,4 @@
-import { limitNames, limitOf } from "../../jetstream/limit-of.ts";
+import { hasCapacityLimits, limitNames, limitOf } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { followsLiveMessages } from "../../source/merge/merge-histories.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
@@ -14,7 +14,6 @@ import { Swap, type Swapped } from "../swap/swap.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Change, SwapOrder } from "../swap/swap-order.ts";
-import { hasCapacityLimits } from "./append/live-capacity.ts";
 import { lostPosition } from "./lost-positions.ts";
 import { MergedContent } from "./merged-content.ts";
 import { awaySince, type PlannedMerge } from "./planned-merge.ts";

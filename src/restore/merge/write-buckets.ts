@@ -12,7 +12,7 @@ import { sourceText } from "../job/restored-stream.ts";
 import { inDirectories } from "../journal/safety/in-directories.ts";
 import { withReadOnlyHint } from "../journal/safety/require-writable.ts";
 import { backUpRestored, takeSafetySnapshot } from "../journal/safety/safety-snapshot.ts";
-import { placeFields, type SavedPlace } from "../journal/safety/saved-stream.ts";
+import { placeFields, placeText, type SavedPlace } from "../journal/safety/saved-stream.ts";
 import { type Choices, raisedLimits } from "../plan/choices.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
@@ -28,7 +28,7 @@ export class BucketWrites implements Work {
   readonly #repository: Repository | undefined;
   #snapshot: string | undefined;
   #notice: AsyncDisposable | undefined;
-  /** By bucket: its safety backup, if the repository cannot take that. */
+  /** By bucket or copy: its safety backup, if the repository cannot take that. */
   readonly #directories = new Map<string, SavedPlace>();
 
   /** `repository`: the one that takes safety backups. */
@@ -42,20 +42,28 @@ export class BucketWrites implements Work {
     return this.#buckets.map(({ plan }) => plan);
   }
 
-  /** Saves the buckets if there is a repository. That comes after the plans, so it has every value that a write replaces. */
+  /**
+   * Saves the buckets if there is a repository, and their endangered copies in any case. That comes after the plans, so
+   * it has every value that a write replaces.
+   */
   async begin(): Promise<readonly StreamTask[]> {
     const { session, context, options, place, log } = this.#job;
     const { tool, signal } = options;
     const repository = this.#repository;
     if (repository && this.#buckets.length > 0) {
-      const saving = takeSafetySnapshot(repository, session, await this.#live(), { tool, signal });
+      const saving = takeSafetySnapshot(repository, session, await this.#liveWithCopies(), { tool, signal });
       const { id, entries } = await saving.catch((error: unknown) =>
         Promise.reject(withReadOnlyHint(toRestoreError(error, signal))),
       );
       this.#snapshot = await placeSafetyHold(repository, id, entries.values());
-    } else if (options.repository) {
-      for (const saved of await inDirectories(session, { tool, place }).save(context, await this.#live(), {})) {
-        this.#directories.set(saved.source.stream, saved.place);
+    } else {
+      const directories = inDirectories(session, { tool, place });
+      for (const { keys, sources } of this.#buckets) {
+        const streams = [...(options.repository ? [keys.info] : []), ...keys.endangeredCopies];
+        const unsaved = namesOf(streams).filter((name) => !this.#directories.has(name));
+        const near = sources.at(-1)?.location;
+        for (const saved of await directories.save(context, await this.#read(unsaved), { near }))
+          this.#directories.set(saved.source.stream, saved.place);
       }
     }
     // A concurrent backup must not take the keys that are deleted here for a mass deletion.
@@ -88,7 +96,22 @@ export class BucketWrites implements Work {
   }
 
   #live(): Promise<StreamInfo[]> {
-    return Array.fromAsync(this.#buckets, ({ plan }) => this.#job.session.api.streamInfo(plan.stream));
+    return this.#read(this.#buckets.map(({ plan }) => plan.stream));
+  }
+
+  #liveWithCopies(): Promise<StreamInfo[]> {
+    return this.#read(namesOf(this.#buckets.flatMap(({ keys }) => [keys.info, ...keys.endangeredCopies])));
+  }
+
+  #read(streams: readonly string[]): Promise<StreamInfo[]> {
+    return Array.fromAsync(new Set(streams), (name) => this.#job.session.api.streamInfo(name));
+  }
+
+  #savedCopyNotes({ keys }: PlannedBucket): string[] {
+    return namesOf(keys.endangeredCopies).flatMap((name) => {
+      const place = this.#snapshot === undefined ? this.#directories.get(name) : { snapshot: this.#snapshot };
+      return place ? `saved the previous state of downstream stream "${name}" in ${placeText(place)}` : [];
+    });
   }
 
   async #write(bucket: PlannedBucket): Promise<StreamRestoreResult> {
@@ -98,11 +121,14 @@ export class BucketWrites implements Work {
       throw withSnapshot(toRestoreError(thrown, this.#job.context.signal), this.#snapshot);
     });
     const place = this.#directories.get(stream);
-    const done = { ...written, ...(place && placeFields(place)) };
+    const outcome = { ...written.outcome, notes: [...written.outcome.notes, ...this.#savedCopyNotes(bucket)] };
+    const done = { ...written, outcome, ...(place && placeFields(place)) };
     const error = keysShortfall(bucket.keys.plan, done.keys.left);
     return error ? { stream, status: "failed", plan, done, error } : { stream, status: "restored", plan, done };
   }
 }
+
+const namesOf = (streams: readonly StreamInfo[]): string[] => streams.map(({ config }) => config.name);
 
 async function writeBucket(
   job: RestoreJob,

@@ -18,10 +18,6 @@ export interface Admitted<Item> {
   readonly later: readonly Item[];
 }
 
-/** Whether a message can make the server remove another one, or refuse one. Pure. */
-export const hasCapacityLimits = (config: StreamConfig): boolean =>
-  [config.max_msgs, config.max_bytes, config.max_msgs_per_subject].some((limit) => Number.isFinite(limitOf(limit)));
-
 /** Chooses the messages that push no live one out. `reserve`: the room that publishers need, in messages. Pure. */
 export function admit<Item extends Pick<Message, "subject">>(
   config: StreamConfig,

@@ -1,7 +1,7 @@
 import { parseRfc3339 } from "../../../formats/rfc3339.ts";
 import { Flag } from "../../../hints/flag.ts";
-import { shellCommand } from "../../../hints/shell-command.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import { hasCapacityLimits, overwritesMessages } from "../../../jetstream/limit-of.ts";
 import { countText } from "../../../text/text.ts";
 import { originNames } from "../../plan/schedule.ts";
 import type { BucketContents } from "./bucket-contents.ts";
@@ -29,13 +29,18 @@ export function isExactMirror({ config: { mirror, subject_transform } }: StreamI
   return mirror !== undefined && !subject_transform && transforms.every(keepsKeys);
 }
 
+/** The copies in which a write can remove a stored value. They are saved with the bucket. Pure. */
+export const copiesToSave = (copies: readonly StreamInfo[], writes: readonly KeyWrite[]): StreamInfo[] =>
+  copies.filter(({ config }) => writes.length > 0 && (overwritesMessages(config) || hasCapacityLimits(config)));
+
 /** For the copies with later writes that the plan takes no values from. Pure. */
 export function overwrittenCopyWarnings(copies: readonly StreamInfo[], writes: readonly KeyWrite[]): string[] {
   if (!writes.some(({ live }) => !live)) return [];
-  return copies.map(
-    ({ config: { name } }) =>
-      `downstream stream "${name}" may have newer values than the backup, and the restore will overwrite them. Back it up first: ${shellCommand`relight backup ${name}`}`,
-  );
+  const saved = copiesToSave(copies, writes);
+  return copies.map((copy) => {
+    const fate = saved.includes(copy) ? "The stream will be backed up first" : "They will remain in its history";
+    return `downstream stream "${copy.config.name}" may have newer values than the backup, and the restore will overwrite them. ${fate}`;
+  });
 }
 
 /** Says which values are not the backup's. Pure. */

@@ -17,7 +17,7 @@ import { type DeletionEvidence, deletionAfterLoss, findDeletionEvidence } from "
 import type { DetectedDeletion } from "./deletion-extent.ts";
 import { KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
-import { mirroredValueWarnings, overwrittenCopyWarnings } from "./newer-in-copies.ts";
+import { copiesToSave, mirroredValueWarnings, overwrittenCopyWarnings } from "./newer-in-copies.ts";
 import { nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
 import { type BucketBackup, readBackupContents } from "./read-contents.ts";
 import { findUnreadWrites, unreadSequences } from "./unread-writes.ts";
@@ -30,6 +30,8 @@ export interface PreparedKeys extends PlannedKeys {
   readonly live: BucketContents;
   readonly sources: ReadonlyMap<BucketContents, BackupSource>;
   readonly mirrors: ReadonlyMap<BucketContents, StreamInfo>;
+  /** Downstream streams in which the writes can overwrite a value that no backup has. */
+  readonly endangeredCopies: readonly StreamInfo[];
 }
 
 /**
@@ -105,7 +107,9 @@ async function readAndPlan(
     ...mirroredValueWarnings([...mirrors.keys()], planned.writes),
     ...overwrittenCopyWarnings(ignoredCopies, planned.writes),
   ];
-  return { ...planned, warnings, refusals, info, live, sources: new Map([...backups, ...evidence]), mirrors };
+  const sources = new Map([...backups, ...evidence]);
+  const endangeredCopies = copiesToSave(ignoredCopies, planned.writes);
+  return { ...planned, warnings, refusals, info, live, sources, mirrors, endangeredCopies };
 }
 
 async function deletionsToUndo({ deletions = [], to, backups }: KeysOptions): Promise<readonly DetectedDeletion[]> {
