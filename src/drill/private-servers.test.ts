@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readdir, readFile, readlink, stat } from "node:fs/promises";
-import { createConnection } from "node:net";
+import { createConnection, createServer } from "node:net";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { connect, credsAuthenticator } from "@nats-io/transport-node";
@@ -15,7 +16,9 @@ import { Repository } from "../repository/repository.ts";
 import { drillCluster } from "./cluster/drill-cluster.ts";
 import { drillRestore } from "./restore/drill-restore.ts";
 import { findServer } from "./servers/find-server.ts";
+import { LocalCluster } from "./servers/local-cluster.ts";
 import { LocalServer } from "./servers/local-server.ts";
+import { randomSecret } from "./servers/server-config.ts";
 import { drillSite } from "./site/drill-site.ts";
 import { SiteServers } from "./site/site-servers.ts";
 
@@ -59,9 +62,16 @@ const logins = [
   ].map(([user, pass]) => ({ user, pass })),
 ];
 
+/** NaN for a server without a cluster. */
+async function readRoutePort({ directory }: LocalServer): Promise<number> {
+  const config = await readFile(join(directory, "server.conf"), "utf8");
+  return Number(/cluster \{.*?listen: "127.0.0.1:(\d+)"/.exec(config)?.[1]);
+}
+
 /** Checks a running server, and returns its secrets and its number of open ports. */
 async function assertPrivate(server: LocalServer): Promise<{ ports: number; secrets: string[] }> {
   const ports = await listeningPorts(server.pid);
+  const routePort = await readRoutePort(server);
   for (const port of ports) {
     if (server.monitorUrl && port === Number(new URL(server.monitorUrl).port)) {
       for (const path of ["", "varz", "jsz?accounts=1", "connz", "routez", "healthz", "debug/vars"])
@@ -70,7 +80,8 @@ async function assertPrivate(server: LocalServer): Promise<{ ports: number; secr
     }
     for (const login of logins) {
       const response = await exchange(port, `CONNECT ${JSON.stringify(login)}\r\nPING\r\n`);
-      assert.match(response, /-ERR 'Authorization Violation'/, JSON.stringify(login));
+      if (port === routePort) assert.doesNotMatch(response, /INFO|PONG/);
+      else assert.match(response, /-ERR 'Authorization Violation'/, JSON.stringify(login));
     }
   }
   const config = join(server.directory, "server.conf");
@@ -117,6 +128,19 @@ describe("a client without the secret gets nothing", { skip: process.platform !=
   it("from the client, route and monitoring ports of a cluster drill", async (context) => {
     const { ports } = await checkServers(context, 3, () => drillCluster({ tool: options.tool }));
     assert.deepEqual(ports, [3, 3, 3]);
+  });
+
+  it("from the peers of a killed server, by listening on its route port", async () => {
+    await using cluster = await LocalCluster.start({ version: options.serverVersion, size: 2, secret: randomSecret() });
+    const victim = cluster.node("n2");
+    const port = await readRoutePort(victim);
+    await victim.kill();
+    const listener = createServer().listen(port, "127.0.0.1");
+    const signal = AbortSignal.timeout(60_000);
+    const [socket] = await once(listener, "connection", { signal }).finally(() => listener.close());
+    const [received] = await once(socket, "data", { signal }).finally(() => socket.destroy());
+    const tlsHandshake = 0x16;
+    assert.equal(received[0], tlsHandshake);
   });
 
   it("from the clustered hub and the leaf node of a site drill", async (context) => {

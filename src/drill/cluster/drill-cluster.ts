@@ -106,6 +106,8 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
     tool,
   });
 
+  // These connections would reconnect to the killed server's port, and send the secret to whoever has bound it.
+  await all[Symbol.asyncDispose]();
   const victim = prepared.homes.get("AUDIT")?.[0] ?? "n1";
   const lost = lostReplicas(prepared.homes, victim);
   const sinceKill = stopwatch(options);

@@ -6,6 +6,7 @@ import { findClusterProblem, StuckNodes } from "./cluster-readiness.ts";
 import { findServer } from "./find-server.ts";
 import { freePorts } from "./free-ports.ts";
 import { LocalServer, type LocalServerOptions } from "./local-server.ts";
+import { type Certificate, loopbackCertificate } from "./loopback-certificate.ts";
 
 /** The options that can differ between nodes. */
 export interface NodeOptions
@@ -61,6 +62,7 @@ export class LocalCluster implements AsyncDisposable {
   readonly name: string;
   readonly #options: LocalClusterOptions;
   readonly #binary: string;
+  readonly #certificate: Certificate | undefined;
   readonly #servers: LocalServer[] = [];
   readonly #stuckNodes = new StuckNodes();
   /** The route ports of all nodes, including those that were discarded. */
@@ -70,6 +72,7 @@ export class LocalCluster implements AsyncDisposable {
     this.name = name;
     this.#binary = binary;
     this.#options = options;
+    this.#certificate = options.secret ? loopbackCertificate() : undefined;
   }
 
   /** Throws SERVER_NOT_FOUND, and SERVER_START_FAILED with the reason or the log of the node that failed. */
@@ -114,7 +117,7 @@ export class LocalCluster implements AsyncDisposable {
       ...own,
       binary: version === undefined ? this.#binary : (await findServer({ version, signal })).path,
       name,
-      cluster: { name: this.name, port, routes, unadvertised: wiring !== undefined },
+      cluster: { name: this.name, port, routes, unadvertised: wiring !== undefined, certificate: this.#certificate },
       monitor: true,
       systemAccount: true,
     });

@@ -125,7 +125,10 @@ export class LocalServer implements AsyncDisposable {
     await rm(portsDirectory, { recursive: true, force: true });
     await mkdir(portsDirectory, { recursive: true });
     await mkdir(this.storeDirectory, { recursive: true, mode: 0o700 });
-    await writeFile(config, serverConfigText(this.#options, this.#ports, this.storeDirectory), { mode: 0o600 });
+    const routePem = await this.#writeRouteCertificate();
+    await writeFile(config, serverConfigText(this.#options, this.#ports, this.storeDirectory, routePem), {
+      mode: 0o600,
+    });
     const log = await open(this.logPath, "a", 0o600);
     this.#logged = (await log.stat()).size;
     const args = ["-c", config, "--ports_file_dir", portsDirectory, ...(this.#options.args ?? [])];
@@ -146,6 +149,14 @@ export class LocalServer implements AsyncDisposable {
     const timeout = this.running ? "timed out. " : "";
     await this.kill();
     return `${timeout}${spawnError}${await this.lastWords()}`;
+  }
+
+  async #writeRouteCertificate(): Promise<string | undefined> {
+    const certificate = this.#options.cluster?.certificate;
+    if (!certificate) return undefined;
+    const path = join(this.directory, "route.pem");
+    await writeFile(path, certificate.cert + certificate.key, { mode: 0o600 });
+    return path;
   }
 
   /** The few lines of the log that tell why the server has ended since its last start. */

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { Certificate } from "./loopback-certificate.ts";
 
 /** For {@link ServerConfig.secret}. It is safe in a URL. */
 export const randomSecret = (): string => randomBytes(24).toString("hex");
@@ -108,6 +109,11 @@ export interface ClusterConfig {
   readonly routes: readonly number[];
   /** Does not advertise its address, so that other nodes use only their configured routes. */
   readonly unadvertised?: boolean | undefined;
+  /**
+   * Shared by all nodes, for mutual TLS on the routes. Any local user can bind the port of a node that is down or still
+   * starting, and its peers would send that user the `secret`.
+   */
+  readonly certificate?: Certificate | undefined;
 }
 
 /** The ports of a server; 0 means a free one. */
@@ -120,8 +126,13 @@ export interface ServerPorts {
 const value = (text: string): string => JSON.stringify(text);
 const onLoopback = (port: number): string => value(`127.0.0.1:${port === 0 ? -1 : port}`);
 
-/** Renders the configuration file of a server that listens only on loopback. */
-export function serverConfigText(config: ServerConfig, ports: ServerPorts, storeDirectory: string): string {
+/** Renders the configuration file of a server that listens only on loopback. `routePem`: the file of the cluster's certificate and key. */
+export function serverConfigText(
+  config: ServerConfig,
+  ports: ServerPorts,
+  storeDirectory: string,
+  routePem?: string,
+): string {
   return [
     `listen: ${onLoopback(ports.client)}`,
     ...(config.name ? [`server_name: ${value(config.name)}`] : []),
@@ -131,7 +142,7 @@ export function serverConfigText(config: ServerConfig, ports: ServerPorts, store
     ...(config.webSocket ? [`websocket { listen: ${onLoopback(ports.webSocket)}, no_tls: true }`] : []),
     ...(config.tags?.length ? [`server_tags: ${JSON.stringify(config.tags)}`] : []),
     ...(config.tls ? [tlsText(config.tls)] : []),
-    ...(config.cluster ? [clusterText(config.cluster, config.secret)] : []),
+    ...(config.cluster ? [clusterText(config.cluster, config.secret, routePem)] : []),
     ...(config.operator ? operatorText(config.operator, storeDirectory) : accountsText(config)),
     ...(config.jetStreamEnabled === false ? [] : jetStreamText(config, storeDirectory)),
     ...(config.config ? [config.config] : []),
@@ -199,12 +210,17 @@ function tlsText({ cert, key, ca, verify }: TlsConfig): string {
   return `tls { timeout: 60, cert_file: ${value(cert)}, key_file: ${value(key)}${trusted}${verify ? ", verify: true" : ""} }`;
 }
 
-function clusterText({ name, port, routes, unadvertised }: ClusterConfig, secret: string | undefined): string {
+function clusterText(
+  { name, port, routes, unadvertised }: ClusterConfig,
+  secret: string | undefined,
+  pem: string | undefined,
+): string {
   const urls = routes.map((route) => `nats://${secret ? `route:${secret}@` : ""}127.0.0.1:${route}`);
   const login = secret ? `, authorization { user: route, password: ${value(secret)}, timeout: 60 }` : "";
   // `no_advertise` hides the address only from clients. The other nodes get one where nobody listens.
   const hidden = unadvertised ? `, no_advertise: true, cluster_advertise: "127.0.0.1:9"` : "";
-  return `cluster { name: ${value(name)}, listen: ${onLoopback(port)}, routes: ${JSON.stringify(urls)}${hidden}${login} }`;
+  const tls = pem ? `, ${tlsText({ cert: pem, key: pem, ca: pem })}` : "";
+  return `cluster { name: ${value(name)}, listen: ${onLoopback(port)}, routes: ${JSON.stringify(urls)}${hidden}${login}${tls} }`;
 }
 
 /**
