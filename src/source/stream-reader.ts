@@ -12,7 +12,7 @@ import { partOf } from "../repository/log/chains.ts";
 import { objectOf, type PiecePlace } from "../repository/packs/pack-writer.ts";
 import type { Repository } from "../repository/repository.ts";
 import { isDamage } from "../repository/snapshots/latest-entries.ts";
-import { ObjectSubjects } from "../repository/snapshots/object-outline.ts";
+import { allObjectMetadata, ObjectSubjects } from "../repository/snapshots/object-outline.ts";
 import { onlySequences, SegmentReader } from "../repository/snapshots/segment-reader.ts";
 import { countIn } from "../repository/snapshots/segment-sieve.ts";
 import {
@@ -23,6 +23,7 @@ import {
 } from "../repository/snapshots/stream-record.ts";
 import { applyLimits, type BetweenBackups, withHigherLimits } from "./apply-limits.ts";
 import { type BetweenRecords, betweenRecords } from "./between-records.ts";
+import { FormerNames } from "./former-names.ts";
 import { sequencesAfter } from "./messages-after.ts";
 import { probeSegments } from "./probed-segments.ts";
 import { readSegments } from "./read-segments.ts";
@@ -175,7 +176,8 @@ export class StreamReader {
     const config = newByThen.count > 0 ? withHigherLimits(earlier.config, later.config) : earlier.config;
     const inEitherPart = earlier.live.union(newSequences);
     const gone = inEitherPart.difference(later.live);
-    const presentThen = await combined.#withinLimits({ config, added: newByThen, live: publishedByThen, gone });
+    const withinLimits = await combined.#withinLimits({ config, added: newByThen, live: publishedByThen, gone });
+    const presentThen = await combined.#withoutFormerNames(withinLimits, boundarySequence, gone);
     const neededSegments = newSegments.filter(({ first }) => first <= newByThen.last);
     const reader = new StreamReader(repository, { ...earlier, config }, [
       { ...earlierPart, live: presentThen.upTo(boundarySequence) },
@@ -232,10 +234,19 @@ export class StreamReader {
     if (exactThrough === undefined) return record;
     // `live` is exact up to that sequence. Later messages may have replaced any value, so replay the limits for them.
     const reader = new StreamReader(repository, record, [{ ...record, place: entry.record }]);
-    return {
-      ...record,
-      live: await reader.#withinLimits({ config, live, added: live.above(exactThrough), gone: live }),
-    };
+    const withinLimits = await reader.#withinLimits({ config, live, added: live.above(exactThrough), gone: live });
+    return { ...record, live: await reader.#withoutFormerNames(withinLimits, exactThrough, live) };
+  }
+
+  /** Completes the renames of objects after a sequence. Only descriptions in `gone` can have been purged. */
+  async #withoutFormerNames(live: SequenceRanges, after: number, gone: SequenceRanges): Promise<SequenceRanges> {
+    const mayHaveRenames = live.last > after && live.intersection(gone).count > 0;
+    if (bucketKind(this.record.config) !== "objects" || !mayHaveRenames) return live;
+    const names = new FormerNames();
+    // Reading the messages reports the damage, and can continue after it.
+    const options = { only: live, select: { subjects: [allObjectMetadata] }, onLost: () => {} };
+    for await (const _segment of this.scan(names.add, options));
+    return live.difference(names.renamedAfter(after).intersection(gone));
   }
 
   #withinLimits(stream: Omit<BetweenBackups, "read" | "segments">): Promise<SequenceRanges> {
