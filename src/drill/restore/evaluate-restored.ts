@@ -1,6 +1,7 @@
 import { rolledBackNotes } from "../../archive/captured-state.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import { isCopy } from "../../jetstream/copies/is-copy.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
 import { toComparedConsumer } from "../../restore/send/compare/compare-consumers.ts";
 import { compareStream } from "../../restore/send/compare/compare-stream.ts";
@@ -9,12 +10,11 @@ import { countText, shortNameList } from "../../text/text.ts";
 import type { StreamContent } from "../read-stream.ts";
 import { asRestored } from "./as-restored.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
-import { isCopy } from "./planned-stream.ts";
 
 /** The last sequence to read of a stream that may get new messages in a drill. Undefined: all of it is read. Pure. */
 export function comparedUpTo({ planned, outline }: RestoredStream): number | undefined {
   // A mirror or source goes on with what the backup of its origin has beyond its own.
-  const mayGoOn = isCopy(planned) || takesServerEvents(planned.record.config);
+  const mayGoOn = isCopy(planned.record.config) || takesServerEvents(planned.record.config);
   return mayGoOn ? outline.sequences.last : undefined;
 }
 
@@ -24,7 +24,7 @@ export function evaluateRestored(restored: RestoredStream, found: StreamContent)
   const { record, firstSequence = 1 } = planned;
   const notes = [...restored.notes];
   if (hasGoneOn(restored, found)) {
-    const how = isCopy(planned) ? "messages from its origin" : "server events";
+    const how = isCopy(planned.record.config) ? "messages from its origin" : "server events";
     notes.push(`the stream received new ${how} during the drill (up to sequence ${found.info.state.last_seq})`);
   }
   const lasting = record.consumers.filter(outlivesRestart).map((one) => asRestored(one, record));

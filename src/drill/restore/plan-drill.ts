@@ -1,5 +1,6 @@
+import { isCopy } from "../../jetstream/copies/is-copy.ts";
 import { isAtLeast, parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import { isCopy, isInMemory, type PlannedStream } from "./planned-stream.ts";
+import { isInMemory, type PlannedStream } from "./planned-stream.ts";
 import { spaceNeeded } from "./space-needed.ts";
 import { restoredSize } from "./stream-size.ts";
 
@@ -37,7 +38,7 @@ function planBatches(streams: readonly PlannedStream[]): readonly (readonly Plan
   for (const account of new Set(streams.map(({ record }) => record.account))) {
     const own = streams.filter(({ record }) => record.account === account);
     let open: PlannedStream[] | undefined;
-    for (const stream of own.filter((one) => !isCopy(one))) {
+    for (const stream of own.filter(({ record }) => !isCopy(record.config))) {
       const isFull = open && (open.length >= batchStreams || bytesOf([...open, stream]) > batchBytes);
       if (open && !isFull) open.push(stream);
       else {
@@ -45,7 +46,7 @@ function planBatches(streams: readonly PlannedStream[]): readonly (readonly Plan
         batches.push(open);
       }
     }
-    const copies = own.filter(isCopy);
+    const copies = own.filter(({ record }) => isCopy(record.config));
     if (copies.length > 0) batches.push(copies);
   }
   return batches;

@@ -24,7 +24,4 @@ export async function plannedStream(repository: Repository, state: StreamState):
 export const backupTimeOf = ({ state: { entry, next, until } }: PlannedStream): string =>
   next && until ? until.toISOString() : entry.takenAt;
 
-export const isCopy = ({ record: { config } }: PlannedStream): boolean =>
-  Boolean(config.mirror || config.sources?.length);
-
 export const isInMemory = ({ record }: PlannedStream): boolean => record.config.storage === "memory";

@@ -3,6 +3,7 @@ import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { isCopy } from "../../jetstream/copies/is-copy.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -194,8 +195,7 @@ export class MergeSteps {
 
     const inherited = await this.#inheritedShifts(newer, options);
     const after = await this.#lastReservedSequence(older, newer, step, { ...options, inherited });
-    const isCopy = config.mirror !== undefined || Boolean(config.sources?.length);
-    const hasCopies = isCopy || isCopied(relatives);
+    const hasCopies = isCopy(config) || isCopied(relatives);
     const merging = { ...options, consumers, keepOrder, hasOtherMerge, hasCopies, inherited, signal, after };
     const merge = await this.#withoutDuplicates(await findMerge(older, newer, merging), newer, merging);
     this.omitted.excluded += merge.excluded;

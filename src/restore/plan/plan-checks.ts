@@ -1,5 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { isCopy } from "../../jetstream/copies/is-copy.ts";
 import { countText } from "../../text/text.ts";
 import { type Remark, remarkText, withRemarkCodes } from "./remarks.ts";
 import type { Refusal } from "./restore-plan.ts";
@@ -53,7 +54,5 @@ export function checkTtl(messages: number): readonly Remark[] {
 }
 
 /** `when`: "it is restored". */
-export const checkCopying = ({ mirror, sources }: StreamConfig, when: string): readonly string[] =>
-  mirror == null && (sources?.length ?? 0) === 0
-    ? []
-    : [`the stream will resume copying from its origin streams as soon as ${when}`];
+export const checkCopying = (config: StreamConfig, when: string): readonly string[] =>
+  isCopy(config) ? [`the stream will resume copying from its origin streams as soon as ${when}`] : [];

@@ -1,6 +1,7 @@
 import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { isCopy } from "../../jetstream/copies/is-copy.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { restartsOnElection } from "./consumer-positions.ts";
@@ -30,14 +31,12 @@ export interface RedeliveryInput {
   readonly version: ServerVersion;
 }
 
-/** A restored copy gets the messages after its backup from its origins again. No backup says how many those are. Pure. */
-export const isCopy = ({ mirror, sources }: StreamConfig): boolean => Boolean(mirror ?? sources?.length);
-
 const maxListedConsumers = 10;
 
 /** Filters are ignored, so the bounds of a filtered consumer can be far too high. Pure. */
 export function planRedeliveries(input: RedeliveryInput): PlannedRedeliveries[] {
   const { facts, sequences, lastDelivered } = input;
+  // A restored copy gets the messages after its backup from its origins again. No backup says how many those are.
   const unbounded = isCopy(input.stream) && ({ isUnbounded: true } as const);
   const countBetween = (after: number, last: number): number => {
     const count = sequences ? sequences.countUpTo(last) - sequences.countUpTo(after) : last - after;

@@ -4,6 +4,7 @@ import { Flag } from "../../hints/flag.ts";
 import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isCopy } from "../../jetstream/copies/is-copy.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -91,7 +92,7 @@ export async function compareSite(
       differences.push(...[...open].map(({ stream }) => ({ about: stream.name, text })));
     }
   });
-  const copies = streams.filter(({ stream: { backup } }) => backup?.config.mirror || backup?.config.sources?.length);
+  const copies = streams.filter(({ stream: { backup } }) => backup && isCopy(backup.config));
   // Without a full resolver, only a connection shows that the servers have an account.
   const opened = new Set(streams.map(({ stream }) => splitIdentity(stream.account).account));
   return {

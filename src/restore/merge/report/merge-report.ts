@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isBucketName } from "../../../archive/read/bucket-content.ts";
 import { sequenceRangeText } from "../../../formats/sequence-text.ts";
 import { Flag } from "../../../hints/flag.ts";
+import { isCopy } from "../../../jetstream/copies/is-copy.ts";
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
 import { capitalized, countText, formatBytes, groupDigits } from "../../../text/text.ts";
 import { formatSeconds, spanText } from "../../../time/duration.ts";
@@ -89,8 +90,7 @@ export const consumerResultLines = (merge: MergePlan): string[] => [
 ];
 
 /** A copy that has lost its position gets the messages after its backup from its origins a second time. */
-const copiesAgain = ({ config }: RestorePlan, { found }: MergePlan): boolean =>
-  found !== "continued" && Boolean(config.mirror ?? config.sources?.length);
+const copiesAgain = ({ config }: RestorePlan, { found }: MergePlan): boolean => found !== "continued" && isCopy(config);
 
 const unmoved = ({ consumers, moved }: MergePlan): MergePlan["consumers"] =>
   consumers.filter(({ name }) => !moved?.moves.some((move) => move.name === name));
