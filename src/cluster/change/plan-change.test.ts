@@ -64,6 +64,16 @@ const withoutSystem: Situation = {
   probe: { sight: { system: blind, allServersAnswered: blind, account: "APP", others: [] }, servers: [], meta: blind },
 };
 
+it("planChange: refuses a move that can reset a durable consumer", () => {
+  const refusals = (version: string, changes: Partial<ObservedConsumer>, peers: readonly PeerSketch[] = ["+n1"]) =>
+    codes(plan({ ...move, server: "n1" }, { version, peers, stream: { consumers: [{ ...consumer, ...changes }] } }));
+  assert.deepEqual(refusals("2.10.27", { setsReplicas: true }), ["consumer-position"]);
+  assert.deepEqual(refusals("2.10.27", { setsReplicas: true }, ["+n1", "+n2", "+n3"]), ["consumer-position"]);
+  assert.deepEqual(refusals("2.10.27", { setsReplicas: true, durable: false }), []);
+  assert.deepEqual(refusals("2.10.27", {}), []);
+  assert.deepEqual(refusals("2.11.11", { setsReplicas: true }), []);
+});
+
 describe("planChange: peer-remove", () => {
   it("replaces a replica if the others are whole and a server can take it", () => {
     const made = plan(remove);

@@ -7,9 +7,9 @@ import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications } from "../plan/make-step.ts";
-import { consumersAtRisk, consumersOn } from "../plan/plan-consumers.ts";
+import { consumersAtRisk, consumersOn, findMoveBlocker } from "../plan/plan-consumers.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
-import { consumerRisk, replicaRisk } from "../plan/simple-steps.ts";
+import { replicaRisk } from "../plan/simple-steps.ts";
 import { serversOfKind, type View, viewOf } from "../plan/view.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { quorumOf } from "../state/quorum.ts";
@@ -161,14 +161,14 @@ const planMove: PlanVerb<"move"> = (view, stream, change, block) => {
     );
   }
   requireCandidate(view, stream, block);
+  const blocker = findMoveBlocker(view, stream);
+  if (blocker) block(blocker.code, blocker.text, blocker.hint);
   return makeStep({
     kind: "move",
     id: `${key} off ${server}`,
     target: { server, peer, account, stream: name },
     why: `${key} and its data will be moved off ${server} (possible destinations: ${possibleServers(view, stream)})`,
-    risk:
-      "the move adds load, and the stream will have no leader for a few seconds" +
-      `${replicaRisk(wanted)}${consumerRisk(view, wanted)}`,
+    risk: `the move adds load, and the stream will have no leader for a few seconds${replicaRisk(wanted)}`,
     precondition: [
       oneMetaLeader,
       condition("server-answers", `${server} is responding`),

@@ -122,6 +122,7 @@ export function toObservedConsumer(
     name,
     durable: config ? Boolean(config.durable_name) : unreported,
     replicas: config ? (effectiveReplicas(config, settings) ?? unreported) : unreported,
+    ...(Number(config?.num_replicas ?? 0) > 0 && { setsReplicas: true }),
     storage: config ? effectiveStorage(config, settings) : unreported,
     ackPolicy: config ? String(config.ack_policy ?? "none") : unreported,
     leader: groupReports.length > 0 ? group.leader : unknownLeader,

@@ -6,7 +6,7 @@ import { isKnown, knownOr } from "../state/known.ts";
 import { type LedgerConsumer, streamKey } from "../state/ledger.ts";
 import { laggards, type ObservedConsumer } from "../state/observed-stream.ts";
 import { quorumOf } from "../state/quorum.ts";
-import type { PlanStep } from "./cluster-plan.ts";
+import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { findLostPositions } from "./lost-positions.ts";
 import { hasStepFor, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { askOperatorStep } from "./simple-steps.ts";
@@ -46,6 +46,28 @@ export function consumersAtRisk(view: View, stream: StreamHealth, server: string
     }
   }
   return [...names];
+}
+
+/**
+ * Before 2.11, the server's own move can elect a consumer's new replica before that has the position. Relight moves an
+ * R1 stream through a second replica instead, which takes a user of its account, and consumers that scale with it.
+ */
+export function findMoveBlocker(view: View, { key, seen, wanted }: StreamHealth): Blocker | undefined {
+  if (!view.rules.movesResetConsumers || seen === null) return undefined;
+  const unreplicated = knownOr(seen.consumers, []).filter(
+    ({ durable, replicas }) => durable === true && replicas === 1,
+  );
+  const pinned = unreplicated.filter(({ setsReplicas }) => setsReplicas);
+  const block = (consumers: readonly ObservedConsumer[], hint: string): Blocker => ({
+    code: "consumer-position",
+    text: `before nats-server 2.11, moving ${key} could reset these consumers: ${nameList(consumers.map(({ name }) => name))}`,
+    hint,
+  });
+  if (pinned.length > 0)
+    return block(pinned, "Set their num_replicas to 0, which inherits the stream's replicas, or upgrade the servers.");
+  const lacksUser = wanted === 1 && seen.answer.kind === "not-asked";
+  if (lacksUser && unreplicated.length > 0) return block(unreplicated, "Pass credentials for the stream's account.");
+  return undefined;
 }
 
 /** Plans for consumers without a leader, or whose position went back, if their stream has a leader. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { checkPlan, type PlanRow, stepOf } from "../../../test/support/check-plan.ts";
 import { sketchPeer } from "../../../test/support/sketch-cluster.ts";
+import { consumer } from "../../../test/support/sketch-health.ts";
 import { replicated, three, whole, withMeta } from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly PlanRow[] = [
@@ -25,6 +26,19 @@ const rows: readonly PlanRow[] = [
     },
     outlook: "act",
     steps: ["move:APP/ONE off n3 ready", "move:APP/ORDERS off n3 later", "wait:empty:n3 later", "ask:stop:n3 later"],
+  },
+  {
+    story: "CP-71: a stream whose move can reset a consumer is left to the operator",
+    situation: {
+      version: "2.10.27",
+      servers: [...three, "n4"],
+      words: { drain: ["n3"] },
+      streams: [
+        { ...replicated("ONE", ["+n3"], "n3"), consumers: [{ ...consumer, leader: "n3", setsReplicas: true }] },
+      ],
+    },
+    outlook: "blocked",
+    steps: ["ask:move:APP/ONE blocked", "wait:empty:n3 later", "ask:stop:n3 later"],
   },
   {
     story: "CP-72: rolling replacement: a server that was emptied and is gone is removed before the next is emptied",

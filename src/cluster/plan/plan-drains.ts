@@ -5,7 +5,8 @@ import { candidates } from "./candidates.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
-import { askOperatorStep, consumerRisk, replicaRisk } from "./simple-steps.ts";
+import { findMoveBlocker } from "./plan-consumers.ts";
+import { askOperatorStep, replicaRisk } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /**
@@ -70,7 +71,18 @@ function drainServer(
   }
   // A server that supports evacuation has moved everything in the step above.
   const streamsToMove = view.rules.evacuate ? [] : hostedStreams;
+  const blockedStepIds: string[] = [];
   for (const stream of streamsToMove) {
+    const blocker = findMoveBlocker(view, stream);
+    if (blocker) {
+      const { account, name: streamName } = stream;
+      const ask = askOperatorStep(`move:${stream.key}`, blocker.text, blocker.hint, {
+        target: { account, stream: streamName },
+      });
+      steps.push(ask);
+      blockedStepIds.push(ask.id);
+      continue;
+    }
     const [preferred = null] = candidates(view, stream, stream.group ?? []).names;
     const step = makeStep({
       kind: "move",
@@ -79,9 +91,7 @@ function drainServer(
       why: `${name} is being drained and has a replica of ${stream.key}`,
       // The server ends a move once a quorum of the new group is current. The remaining old members already form that
       // quorum, so the move can end before the new replica has caught up.
-      risk:
-        "the move adds load (streams are moved one at a time)" +
-        `${replicaRisk(stream.wanted)}${consumerRisk(view, stream.wanted)}`,
+      risk: `the move adds load (streams are moved one at a time)${replicaRisk(stream.wanted)}`,
       precondition,
       after: [...previousStepIds, ...missingServers.requireHosts(stream, { count: 1, retained: stream.group ?? [] })],
       verify: verifications.replicasCurrent,
@@ -95,7 +105,7 @@ function drainServer(
     id: `empty:${name}`,
     target,
     why: `${name} must be fully drained before it is stopped`,
-    after: [...previousStepIds],
+    after: [...previousStepIds, ...blockedStepIds],
     verify: verifications.serverEmpty,
   });
   if (hostedStreams.length > 0) steps.push(wait);

@@ -53,10 +53,6 @@ export function fewerReplicas({ streams }: View): string | null {
 export const replicaRisk = (wanted: number | null): string =>
   (wanted ?? 1) > 1 ? ". The stream will be degraded until the new replica catches up" : "";
 
-/** The risk that a move has for a stream's consumers, to be added to other risks; empty: none. */
-export const consumerRisk = ({ rules }: View, wanted: number | null): string =>
-  rules.movesResetConsumers && wanted === 1 ? ". Consumers with num_replicas 1 may restart from the first message" : "";
-
 /** Backs up a stream before a step that it may not survive. Null: it has a fresh backup, or none can be made. */
 export function backUpStep(view: View, stream: StreamHealth, why: string): PlanStep | null {
   if (reliesOnExistingBackups(view, stream.account) || isDamagedMirror(stream)) return null;

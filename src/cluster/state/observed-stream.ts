@@ -133,6 +133,8 @@ export interface ObservedConsumer {
   readonly durable: Known<boolean>;
   /** The configured number of replicas; if none is configured, that of the stream. */
   readonly replicas: Known<number>;
+  /** Its configuration has `num_replicas`, so it does not scale with its stream. */
+  readonly setsReplicas?: true;
   readonly storage: Known<"file" | "memory">;
   readonly ackPolicy: Known<string>;
   /** null: it has no leader and delivers nothing. */
