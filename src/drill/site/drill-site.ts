@@ -135,13 +135,17 @@ async function runSiteDrill(
   const isInMemory = ({ planned: { record } }: RestoredStream): boolean => record.config.storage === "memory";
   // Streams in memory do not outlive the kill.
   const streams = await compareAll(access, restoreOptions, all.filter(isInMemory));
+  // A connection that reconnects would log in with whoever has bound the port of a killed server.
+  await access[Symbol.asyncDispose]();
   const sinceKill = stopwatch(options);
   await servers.crash();
   const restart = sinceKill();
+  await using accessAfterCrash = await connect(options, keys.accessTo(servers.url));
+  await servers.awaitLeaves(options, accessAfterCrash.system);
   onEvent?.({ kind: "restarted", seconds: restart });
   streams.push(
     ...(await compareAll(
-      access,
+      accessAfterCrash,
       restoreOptions,
       all.filter((one) => !isInMemory(one)),
     )),

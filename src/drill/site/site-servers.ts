@@ -94,7 +94,8 @@ export class SiteServers implements AsyncDisposable {
 
   /** Kills all servers, and starts them again with their stores. Throws SERVER_START_FAILED. */
   async crash(): Promise<void> {
-    await Promise.all(this.#groups.flatMap(serversOf).map((server) => server.kill()));
+    // Leaf nodes go down before the hub and come up after it, so they never log in at a port that the hub has left.
+    for (const group of this.#groups.toReversed()) await Promise.all(serversOf(group).map((server) => server.kill()));
     for (const group of this.#groups) {
       await Promise.all(serversOf(group).map((server) => server.launch()));
       if (group instanceof LocalCluster) await group.ready();
