@@ -39,9 +39,10 @@ export class BackupGaps {
   /** Whether a backup between these two is gone. One that saw no new sequence does not count. */
   async hasGapBetween(earlier: Backup, later: Backup): Promise<boolean> {
     const { previous } = later.record;
-    if (previous) return !follows(previous, earlier.record);
+    if (previous && follows(previous, earlier.record)) return false;
+    if (previous && !(await this.#beganBefore(later.entry, earlier.entry))) return true;
     if (await this.hasGapAfter(earlier.entry, later.entry.takenAt)) return true;
-    return previous === undefined && (await this.#suspectsGap(earlier.entry.takenAt, later, earlier.record.through));
+    return previous !== null && (await this.#suspectsGap(earlier.entry.takenAt, later, earlier.record.through));
   }
 
   /** For the last remaining backup of a stream that was deleted later. Its release has the time of the real last one. */
@@ -78,9 +79,18 @@ export class BackupGaps {
     return run !== undefined && at.toISOString() <= run.finished;
   }
 
+  /** A run that began before a backup was taken cannot name that backup as its predecessor. */
+  async #beganBefore(later: StreamEntry, earlier: StreamEntry): Promise<boolean> {
+    // A followed state lies after its backup, which the run may well have known.
+    if (earlier.record.followed) return false;
+    const run = await this.#findRunOf(later);
+    return run !== undefined && run.started < earlier.takenAt;
+  }
+
   /**
-   * For records without `previous`, which releases up to 1.3.0 wrote. A run that is gone may have left traces in the next
-   * one. If the stream has turned over completely it left none, and only the rhythm of the snapshots can tell.
+   * For overlapping runs, and records without `previous`, which releases up to 1.3.0 wrote. A run that is gone may
+   * have left traces in the next one. If the stream has turned over completely it left none, and only the rhythm of the
+   * snapshots can tell.
    */
   async #suspectsGap(since: string, { entry, record }: Backup, coveredSequence: number): Promise<boolean> {
     const names = this.#namesOf(entry);
