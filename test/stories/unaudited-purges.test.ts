@@ -80,6 +80,40 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       for (const [name, jobs] of waiting) assert.deepEqual(await stage.texts(name), jobs);
     });
 
+    /** Jobs are backed up and lost. Later jobs are backed up too, and then purged. */
+    async function loseTwice(name: string, firstLoss: "DELETE" | "PURGE") {
+      await createQueue(name);
+      const lost = await stage.publish(`${name}.a`, "lost", 20);
+      const { snapshot } = await summaryOf(0, "backup");
+      await stage.nc.request(`$JS.API.STREAM.${firstLoss}.${name}`);
+      if (firstLoss === "DELETE") await createQueue(name);
+      const purged = await stage.publish(`${name}.a`, "purged", 14);
+      await stage.expect(16, "backup");
+      await purgeStream(stage.nc, name);
+      const newer = await stage.publish(`${name}.a`, "new", 4);
+      await work(name, 2);
+      return { snapshot: snapshot as string, waiting: [...lost, ...purged, ...newer.slice(2)].sort() };
+    }
+
+    it("restores a purge that follows an open loss with a merge of the latest backups", async () => {
+      const { waiting } = await loseTwice("JOBS", "DELETE");
+      await stage.expect(0, "restore", "latest", "--if-exists", "merge", "--yes");
+      assert.deepEqual((await stage.texts("JOBS")).sort(), waiting);
+    });
+
+    for (const method of ["append", "swap"]) {
+      it(`keeps a purge open when the ${method} of an earlier backup replaces its baseline`, async () => {
+        const { snapshot, waiting } = await loseTwice("JOBS", method === "append" ? "DELETE" : "PURGE");
+        const merge = await summaryOf(0, "restore", snapshot, "--if-exists", "merge", "--yes");
+        const [{ count, open }] = merge.loss_report.only_in_backup;
+        assert.deepEqual([merge.streams[0].plan.merge.way, count, open], [method, 14, true]);
+        await stage.run("backup");
+        await stage.expect(1, "status");
+        await stage.expect(0, "undo", "JOBS", "--yes");
+        assert.deepEqual((await stage.texts("JOBS")).sort(), waiting);
+      });
+    }
+
     it("proves a purge by subject, also with filtered consumers and after later backups", widens, async () => {
       const queues = { WORK: [], FILTERED: ["a", "b"], INTEREST: ["a", "b"] };
       const expected = new Map<string, string[]>();

@@ -52,9 +52,13 @@ export async function findRemovals(
       lowered: limitsLowered(last, stream.info.config, context.now(), restores),
     },
   );
-  // An append has undone a purge that no backup had seen.
+  // An append of the last backup has undone a purge that no backup had seen. That of an earlier one has other jobs.
+  const appendsOfLastBackup = restores.filter(
+    ({ returned, backups, undoes }) =>
+      returned > 0 && [...backups, ...undoes].some((takenAt) => takenAt >= last.record.takenAt),
+  );
   const isUndone = ({ entry }: FoundRemovals["purges"][number]): boolean =>
-    restores.some(({ at, returned }) => returned > 0 && at > entry.takenAt);
+    appendsOfLastBackup.some(({ at }) => at > entry.takenAt);
   if (!streamMatcher(context.expectPurges)(last.entry))
     return { removals, purges: purges.filter((purge) => !isUndone(purge)) };
   // A lowered limit stays a note, because `undo` offers to raise it again.

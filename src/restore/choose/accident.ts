@@ -73,6 +73,8 @@ export interface FoundAccident extends Accident {
   readonly isUnrecordedPurge?: true | undefined;
 }
 
+export const changesSequences = ({ kind }: Accident): boolean => kind !== "purged";
+
 /** Open losses are undone first, also if a limit was lowered after them. `all`: those of the stream. Pure. */
 export const isLaterLimit = ({ lowered, backup }: Accident, [first]: readonly Accident[]): boolean =>
   lowered !== undefined && backup > (first?.backup ?? backup);

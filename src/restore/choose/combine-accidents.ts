@@ -1,7 +1,7 @@
 import { marginMs } from "../../repository/log/change.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
 import { continuesIncident } from "../../repository/snapshots/loss-record.ts";
-import { type FoundAccident, inTimeOrder, isLaterLimit, isNoted, isSameStart } from "./accident.ts";
+import { changesSequences, type FoundAccident, inTimeOrder, isLaterLimit, isNoted, isSameStart } from "./accident.ts";
 
 // Pure rules that combine the accidents of one stream. All lists are newest first.
 
@@ -63,11 +63,12 @@ export function withoutReported(
   purges: readonly FoundAccident[],
   reported: readonly FoundAccident[],
 ): readonly FoundAccident[] {
+  const toleranceMs = ({ kind, isCountedPurge }: FoundAccident): number =>
+    kind === "purged" && !isCountedPurge ? marginMs : 0;
   const isSamePurge = (purge: FoundAccident, loss: FoundAccident): boolean =>
     isSameStart(purge, loss) ||
     loss.states.some(
-      ({ entry }) =>
-        Math.abs(Date.parse(purge.backup) - Date.parse(entry.takenAt)) <= (loss.isCountedPurge ? 0 : marginMs),
+      ({ entry }) => Math.abs(Date.parse(purge.backup) - Date.parse(entry.takenAt)) <= toleranceMs(loss),
     );
   return purges.filter((purge) => !reported.some((loss) => isSamePurge(purge, loss)));
 }
@@ -91,9 +92,13 @@ export function withLoweredLimit(
   return [{ ...latest, states: inTimeOrder([...lowered.states, ...latest.states]), ...removals }, ...older];
 }
 
-/** Adds the purges of a queue that no backup has recorded. Those that only counters show form incidents. */
+/**
+ * Adds the purges of a queue that no backup has recorded. Those that only counters show form incidents. After a loss
+ * that has reset the sequences, `purges` must be later than that loss.
+ */
 export function withPurges(losses: readonly FoundAccident[], purges: readonly FoundAccident[]): FoundAccident[] {
   const unrecorded = withoutReported(purges, losses);
+  if (losses.some(changesSequences)) return [...combineIncident(unrecorded), ...losses];
   if (!losses.every(({ isCountedPurge }) => isCountedPurge)) return [...losses, ...unrecorded];
   return combineIncident([...unrecorded, ...losses].sort((a, b) => b.backup.localeCompare(a.backup)));
 }

@@ -32,6 +32,7 @@ import { stateOfNote } from "../journal/repository-journal.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import {
   accident,
+  changesSequences,
   type FoundAccident,
   inTimeOrder,
   isNoted,
@@ -54,11 +55,18 @@ import { formerPositions } from "./former-positions.ts";
 import { findQueuePurges, type QueueFindings, type QueueSearch, type UnprovenRemoval } from "./queue-purges.ts";
 import { removalAccidents } from "./removal-accidents.ts";
 import { withRestoredParts } from "./restored-parts.ts";
-import { lastStates, type Search } from "./search.ts";
+import { baseTimeOf, lastStates, type Search } from "./search.ts";
 import { statesWithDamage } from "./states-with-damage.ts";
 import { unreportedAccident } from "./unreported-accident.ts";
 
-const changesSequences = ({ kind }: FoundAccident): boolean => kind !== "purged";
+/** Whether the live stream continues its last backup, so that their counters can be compared. */
+const continuesBackup = (lastBackup: StreamEntry, losses: readonly FoundAccident[]): boolean =>
+  !losses.some(
+    (loss) => loss.kind === "unfinished" || (changesSequences(loss) && loss.backup >= baseTimeOf(lastBackup)),
+  );
+
+const sinceBackup = (lastBackup: StreamEntry, accidents: readonly FoundAccident[]): readonly FoundAccident[] =>
+  accidents.filter(({ backup }) => backup >= baseTimeOf(lastBackup));
 
 const precedesOpenLoss = (backup: StreamEntry, { statusOf }: Search): boolean =>
   statusOf(backup).losses.some((loss) => isAlarming(loss) && loss.backupAt === backup.takenAt);
@@ -210,10 +218,10 @@ export class Accidents {
       losses,
     });
     if (losses.length > 0) {
-      const queue = losses.some(changesSequences) ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
+      const purges = await this.#purgesBeside(losses, lastBackup, info);
       // Open losses come first: the command in an alarm must undo that loss, and not an intentional limit.
       return {
-        accidents: withRemoval(withLoweredLimit(withPurges(losses, queue?.purges ?? []), lowered), unexplained),
+        accidents: withRemoval(withLoweredLimit(withPurges(losses, purges), lowered), unexplained),
       };
     }
     const { purges, unproven } = await this.#checkQueue(lastBackup, info, unexplained ? shallowSearch : deepSearch);
@@ -237,6 +245,18 @@ export class Accidents {
       : [];
     const losses = [...latestLoss, ...(await reportedAccidents(search, lastBackup))];
     return losses.map((loss) => withRestoredParts(loss, search.restores));
+  }
+
+  /** The purges that the counters of a live queue prove against its last backup. A swap or a reset rewrites them. */
+  async purgesSinceBackup(lastBackup: StreamEntry): Promise<readonly FoundAccident[]> {
+    const info = await fetchLeaderInfo(this.#search.session, lastBackup.stream);
+    const queue = info && (await this.#checkQueue(lastBackup, info, { maxSnapshots: 1, isNamed: false }));
+    return sinceBackup(lastBackup, queue?.purges ?? []);
+  }
+
+  /** The losses after `lastBackup` that a later backup has recorded. */
+  async recordedSince(lastBackup: StreamEntry, laterBackup: StreamEntry): Promise<readonly FoundAccident[]> {
+    return sinceBackup(lastBackup, await reportedAccidents(this.#search, laterBackup));
   }
 
   /** All restores of a stream onto these servers, oldest first. */
@@ -367,6 +387,17 @@ export class Accidents {
     });
   }
 
+  /** The unrecorded purges of a queue that has open losses. */
+  async #purgesBeside(
+    losses: readonly FoundAccident[],
+    lastBackup: StreamEntry,
+    info: StreamInfo | undefined,
+  ): Promise<readonly FoundAccident[]> {
+    if (!continuesBackup(lastBackup, losses)) return [];
+    const { purges } = await this.#checkQueue(lastBackup, info, shallowSearch);
+    return losses.some(changesSequences) ? sinceBackup(lastBackup, purges) : purges;
+  }
+
   /** Only its counters show the purge of a work queue or an interest stream that no backup has recorded. */
   async #checkQueue(
     lastBackup: StreamEntry,
@@ -381,11 +412,11 @@ export class Accidents {
 
   async #inspectForListing(lastBackup: StreamEntry, info: StreamInfo | undefined, continuousBackups: Followed) {
     const losses = await this.#currentLosses(lastBackup, info, continuousBackups);
-    const mayHavePurge = info !== undefined && losses.every(({ isCountedPurge }) => isCountedPurge);
+    const hasOtherPurge = losses.some(({ kind, isCountedPurge }) => kind === "purged" && !isCountedPurge);
+    const mayHavePurge = info !== undefined && !hasOtherPurge && continuesBackup(lastBackup, losses);
     const queue = mayHavePurge ? await this.#checkQueue(lastBackup, info, shallowSearch) : undefined;
     // Backups have recorded the earlier purges. One that an earlier release has left out counts as unverified.
-    const since = lastBackup.record.followed?.since ?? lastBackup.takenAt;
-    const purges = queue?.purges.filter(({ backup }) => backup >= since) ?? [];
+    const purges = sinceBackup(lastBackup, queue?.purges ?? []);
     const { unexplained, lowered } = await removalAccidents(this.#search, lastBackup, info, { losses, isListed: true });
     const ofConsumers = await this.#consumerAccidents(lastBackup, info, losses);
     const restart = await restartAccident(this.#search, lastBackup);

@@ -23,6 +23,9 @@ export interface Search {
   readonly expectsPurges: (stream: StreamEntry) => Promise<boolean>;
 }
 
+/** The time of the backup that a followed state builds on, or else of the backup itself. Pure. */
+export const baseTimeOf = ({ record, takenAt }: StreamEntry): string => record.followed?.since ?? takenAt;
+
 /** The backup that a followed state builds on. */
 export async function snapshotOf(
   search: Pick<Search, "repository">,

@@ -18,6 +18,8 @@ export interface EndedStream {
   readonly hasFailures?: boolean | undefined;
   /** Of a creation or a replacement, also of one that the killed run before this one has finished. */
   readonly done?: Pick<ExecutedRestore, "safety" | "safetySnapshot"> | undefined;
+  /** The id of the safety snapshot that a merge has taken. */
+  readonly mergeSnapshot?: string | undefined;
   /** This run finishes an interrupted replacement, which has already saved the stream and may have deleted it. */
   readonly resumesReplacement?: boolean | undefined;
 }
@@ -34,6 +36,8 @@ export interface ReviewedStream {
 
 /** Compares the server with the last backups before a stream's losses. No method throws. */
 export interface LossReview {
+  /** Call it before a consumer is reset, which rewrites the counters that prove the purge of a queue. */
+  beforeReset(plan: RestorePlan): Promise<void>;
   /** `isRecorded`: the repository gets the result. */
   of(ended: EndedStream, isRecorded: boolean): Promise<ReviewedStream>;
 }

@@ -19,6 +19,8 @@ import { RepositorySource, repositoryStates } from "../../source/repository-sour
 import type { StreamState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import type { FoundAccident } from "../choose/accident.ts";
+import { withoutReported } from "../choose/combine-accidents.ts";
 import { Accidents } from "../choose/find-accidents.ts";
 import { notedOfLoss } from "../choose/restored-parts.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
@@ -30,7 +32,7 @@ export type KnownBackups =
   /** The sources say all: they are the targets' last backups and have no open loss, or there is no repository. */
   { readonly kind: "sources" } | { readonly kind: "unreadable" } | ({ readonly kind: "read" } & ReadBackups);
 
-interface ReadBackups {
+export interface ReadBackups {
   readonly repository: Repository;
   readonly account: string;
   readonly entries: ReadonlyMap<string, StreamEntry>;
@@ -116,6 +118,10 @@ export interface LossSearch {
   readonly hasDiverged?: boolean | undefined;
   /** The job finishes an interrupted replacement. */
   readonly resumesReplacement?: boolean | undefined;
+  /** Set for the merge of a live queue. `open`: the recorded losses. */
+  readonly findUnrecorded?:
+    | ((last: StreamEntry, open: readonly FoundAccident[]) => Promise<readonly FoundAccident[]>)
+    | undefined;
 }
 
 /** The losses that a stream had when a job began, newest first, also one that no backup has seen. Throws the store's errors. */
@@ -125,7 +131,9 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
   const repository = read?.repository ?? localBackup?.repository;
   const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : localBackup?.state.entry;
   if (!repository || !last) return [];
-  const open = (await read?.accidents.stillOpen(last, { isRebuilt })) ?? [];
+  const recorded = (await read?.accidents.stillOpen(last, { isRebuilt })) ?? [];
+  const unrecorded = withoutReported((await search.findUnrecorded?.(last, recorded)) ?? [], recorded);
+  const open = [...unrecorded, ...recorded];
   const reader = read?.losses ?? new LossReader(repository);
   const isUntouched = !read?.accidents.restoresOf(last).some(({ at }) => at > (open[0]?.backup ?? ""));
   const losses = await Array.fromAsync(open, async ({ backup, states, isPartlyRestored, audit }): Promise<Loss> => {
@@ -148,6 +156,7 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
       earlierTail: isLostAgain ? undefined : earlierTail,
     };
   });
+  if (unrecorded.length > 0) return losses;
   // A merge keeps all that a killed one has saved, and a replacement has deleted it on request.
   if (losses[0]?.backup === last.takenAt || (last.isSafety && (!isRebuilt || resumesReplacement))) return losses;
   const isExplained = read?.accidents.wasRestoredAfter(last);

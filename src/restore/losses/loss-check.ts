@@ -10,13 +10,14 @@ import { currentDate } from "../../system/context.ts";
 import type { EndedStream, LossReview, ReviewedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { emptyReport, joinReports, type LossReport, lacksWantedData, uncheckedReport } from "../plan/loss-report.ts";
-import type { RestoreTarget } from "../plan/restore-plan.ts";
+import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { Missing } from "./count-missing.ts";
 import { findLosses, findReleasedDeletion, findTargetLosses, type KnownBackups, type Loss } from "./find-losses.ts";
 import { type LeftHistory, leftHistory, lossOfHistory } from "./left-history.ts";
 import { countLeftInBackup, type LeftInBackup } from "./left-in-backup.ts";
 import { type ComparedLoss, LossComparer } from "./loss-comparer.ts";
+import { QueueLosses } from "./queue-losses.ts";
 import { hadLoss, reportLosses, type StreamFacts, withTargetLosses } from "./report-losses.ts";
 
 /** How the restored stream relates to the backups in the repository. */
@@ -60,6 +61,7 @@ export class LossCheck implements LossReview {
   readonly #backups: KnownBackups;
   readonly #target: RestoreTarget;
   readonly #startedAt: string;
+  readonly #queueLosses: QueueLosses | undefined;
 
   /** `backups` and `target` are the repository and the account before the job changed anything. */
   constructor(job: RestoreJob, backups: KnownBackups, target: RestoreTarget) {
@@ -67,6 +69,11 @@ export class LossCheck implements LossReview {
     this.#backups = backups;
     this.#target = target;
     this.#startedAt = currentDate(job.context).toISOString();
+    this.#queueLosses = backups.kind === "read" ? new QueueLosses(backups) : undefined;
+  }
+
+  async beforeReset(plan: RestorePlan): Promise<void> {
+    await this.#queueLosses?.saveEvidence(plan);
   }
 
   /** `isRecorded`: the caller will store the records in the repository. */
@@ -87,7 +94,8 @@ export class LossCheck implements LossReview {
     const { plan, sources, done, returned, resumesReplacement } = ended;
     const { stream } = plan;
     const before = this.#streamBeforeRestore(ended);
-    const search = { stream, before, isRebuilt: done !== undefined, resumesReplacement };
+    const findUnrecorded = before && this.#queueLosses?.finderFor({ ...ended, sources: [] });
+    const search = { stream, before, isRebuilt: done !== undefined, resumesReplacement, findUnrecorded };
     const found = backups.kind === "read" ? await findTargetLosses(backups, search).catch(ignoring()) : undefined;
     const isReportedUnchecked = backups.kind === "unreadable" && reviewed.report !== undefined;
     if (found?.length === 0 || isReportedUnchecked) return reviewed;
@@ -225,11 +233,12 @@ export class LossCheck implements LossReview {
 
   /** Undefined if the repository cannot be read. */
   async #findPriorLosses(
-    { plan, done, resumesReplacement }: EndedStream,
+    ended: EndedStream,
     { repositoryBackup: localBackup, isLocal }: RestoreOrigin,
     before: StreamInfo | undefined,
   ): Promise<readonly Loss[] | undefined> {
     if (localBackup && !isLocal) return [];
+    const { plan, done, resumesReplacement } = ended;
     const hasDiverged = plan.merge?.found === "went-back";
     const search = {
       stream: plan.stream,
@@ -238,6 +247,7 @@ export class LossCheck implements LossReview {
       isRebuilt: done !== undefined,
       hasDiverged,
       resumesReplacement,
+      findUnrecorded: before && this.#queueLosses?.finderFor(ended),
     };
     return await findLosses(this.#backups, search).catch(ignoring());
   }

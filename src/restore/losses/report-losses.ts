@@ -370,6 +370,7 @@ function unclear(facts: StreamFacts): Part[] {
   const backup = state.unclear?.backup ?? readBackup;
   const count = backup === readBackup && skipped > 0 ? skipped : null;
   const command = suggested`relight undo ${facts.typedName} --at ${backup}`;
+  if (state.unclear?.isProven && facts.losses.some((loss) => loss.backup === backup)) return [];
   if (state.unclear?.isProven)
     return [{ reason: "missing", backup, command, ...(facts.wantsAll && { isWanted: true }) }];
   return [{ reason: "unclear", backup, count, command }];

@@ -334,6 +334,7 @@ export class StreamMerges implements Work {
     const { session, context } = this.#job;
     const { plan } = planned.prepared;
     const started = clockOf(context).now();
+    await this.#job.review?.beforeReset(plan);
     const notes = await resetConsumer(context, session.api, planned.live?.info as StreamInfo, move).catch(
       (error: unknown) => {
         throw withSwapOffer(error, plan.stream, this.#job.choices);
@@ -357,7 +358,7 @@ export class StreamMerges implements Work {
     const merged = mergedStream(planned, { ...done, appended: receipts?.appended }, this.#swapJob.journal, choices);
     const absent = await countMerged(this.#job, planned);
     const ended = { plan: planned.prepared.plan, sources: planned.backups, returned: merged.returned, absent };
-    await this.#job.conclude(ended, merged);
+    await this.#job.conclude({ ...ended, mergeSnapshot: done.safetySnapshot }, merged);
     if (!receipts) return [];
     // Without a repository, the next merge searches the stream for the appended messages. That fails in a queue.
     const canSearchStream = !options.repository && !options.recordIn && retention === "limits";

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { backUp, readStatus, reportFalseAlarm } from "./backup-steps.ts";
 import { comparePlans, contextFlags, listAccidents } from "./compare-interfaces.ts";
 import { playApplicationStep } from "./event-steps.ts";
-import { expiresQuickly, isBucket, type OperatorStep, streamKey } from "./history.ts";
+import { expiresQuickly, isBucket, isQueue, type OperatorStep, streamKey } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import { type Alarm, isAboutLateBackups, isCritical } from "./oracle/alarms.ts";
 import { type Announcement, idsOf, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
@@ -290,6 +290,7 @@ export async function change(
   }
   await installation.observeCommand(announcements);
   checkUnrecoverable(installation, ran, announcements.keys());
+  for (const key of announcements.keys()) checkRemovedMessages(installation, ran, key);
   if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")
     installation.report([{ invariant: 3, code: "command-unusable", text: ran.brief }]);
   const { left = [] } = ran.summary as { left?: { step: string | null; text: string }[] };
@@ -316,6 +317,23 @@ export async function change(
       );
   }
   return ran;
+}
+
+/**
+ * Messages that were removed since the last backup need no alarm once they are restored. Until then, no full recovery
+ * of a purged queue may succeed.
+ */
+function checkRemovedMessages(installation: Installation, ran: Ran, key: string): void {
+  const [expected, ledger] = [installation.expectedReports.get(key), installation.ledgers.get(key)];
+  if (!expected || !ledger || expected.consumer) return;
+  const excused = new Set([...idsOf(ledger.view), ...(expected.unsaved ?? [])]);
+  const lacking = expected.ids.filter((id) => !excused.has(id));
+  if (lacking.length === 0) return void installation.expectedReports.delete(key);
+  const wantsAll = (ran.args[0] === "undo" || ran.args[1] === "latest") && !ran.args.includes("--subject");
+  const isPurge = isQueue(ledger.spec) && lacking.length * 2 > idsOf(installation.lastBackupOf(key)).length;
+  if (ran.code !== 0 || !wantsAll || !isPurge) return;
+  const text = `${ran.brief}, but the purged ${listIds(lacking)} are still missing`;
+  installation.report([{ invariant: 2, code: "missing-silently", text }], key);
 }
 
 function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
