@@ -114,6 +114,24 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       });
     }
 
+    it("keeps a purge open when the undo of a consumer rewrites its counters", async () => {
+      await createQueue("EVENTS", { retention: "interest" });
+      const purged = (await stage.publish("EVENTS.a", "job", 25)).slice(5);
+      await work("EVENTS", 5);
+      await stage.expect(0, "backup");
+      const at = new Date().toISOString();
+      await purgeStream(stage.nc, "EVENTS");
+      const newer = await stage.publish("EVENTS.a", "new", 4);
+      await fetchMessages(stage.nc, "EVENTS", "worker", 2);
+      const reset = await summaryOf(0, "undo", "EVENTS", "--consumer", "worker", "--at", at, "--yes");
+      assert.equal(reset.loss_report.only_in_backup[0]?.count, 20);
+      assert.equal(reset.streams[0].plan.merge.way, "reset");
+      await stage.run("backup");
+      await stage.expect(1, "status");
+      await stage.expect(0, "undo", "EVENTS", "--yes");
+      assert.deepEqual(await stage.texts("EVENTS"), [...purged, ...newer]);
+    });
+
     it("proves a purge by subject, also with filtered consumers and after later backups", widens, async () => {
       const queues = { WORK: [], FILTERED: ["a", "b"], INTEREST: ["a", "b"] };
       const expected = new Map<string, string[]>();

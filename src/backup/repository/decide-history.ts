@@ -5,6 +5,7 @@
 // and the loss stays open until a restore undoes it or the operator releases it.
 
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { lossesToCarry } from "../../repository/losses/loss-status.ts";
 import type { Difference } from "../../repository/reports/differences.ts";
 import { onlyPublishes, type RestoreRecord } from "../../repository/restores/restore-records.ts";
@@ -88,7 +89,18 @@ export function decideHistory(backup: LastBackup, facts: HistoryFacts, restoreCh
     return onlyPublishes(restoreCheck.last) ? explained : withKeyLoss(backup, facts, explained);
   }
   // This run's findings stand, but the restores may have undone earlier losses.
-  return { ...unexplained, beforeLosses: unexplained.beforeLosses.filter((lossTime) => !isUndone(lossTime)) };
+  const purge = unexplained.pinned ? undefined : purgeBeforeReset(backup, restoreCheck.all);
+  const found = purge ? reportFindings(backup, facts, purge) : unexplained;
+  return { ...found, beforeLosses: found.beforeLosses.filter((lossTime) => !isUndone(lossTime)) };
+}
+
+/** The reset of a consumer rewrites the counters that prove a queue's purge, so only its record still shows that. */
+function purgeBeforeReset({ entry, record }: LastBackup, restores: readonly RestoreRecord[]): Loss | undefined {
+  const hasReset = restores.some(({ movedConsumers = [] }) => movedConsumers.length > 0);
+  if (!hasReset || !removesAcknowledged(record.config) || wasMissing(entry)) return undefined;
+  if (!lossesToCarry(entry, restores).includes(entry.takenAt)) return undefined;
+  const text = "the stream lost messages that its consumers had not received. Its limits do not explain the loss";
+  return { code: "messages-lost", text };
 }
 
 /**

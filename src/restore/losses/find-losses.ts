@@ -60,8 +60,9 @@ export async function readKnownBackups(
     source.state.isLatest === true &&
     isOfTarget(source.state.entry) &&
     !mayHaveLoss(source.state.entry);
+  const isOfConsumer = choices.consumer !== undefined || choices.missed !== undefined;
   const takesAll =
-    !choices.cut && !choices.missed && !choices.start && !choices.bucket?.keys && choices.ifExists !== "skip";
+    !choices.cut && !isOfConsumer && !choices.start && !choices.bucket?.keys && choices.ifExists !== "skip";
   if (takesAll && sources.every(isLastBackup) && !(await mayHaveLeftMessages(repository, sources)))
     return { kind: "sources" };
   const read = async (): Promise<ReadBackups> => {
