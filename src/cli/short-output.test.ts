@@ -59,20 +59,24 @@ describe("the output of a recovery on a terminal of 80 columns", () => {
   const createBucket = (): Promise<void> =>
     stage.create("KV_conf", { subjects: ["$KV.conf.>"], max_msgs_per_subject: 1, allow_rollup_hdrs: true });
 
-  it("fits the undo of a purge, of a recreated stream and of keys in 24 rows", async () => {
+  it("fits the undo of a purge with two consumers and a gap, of a recreated stream and of keys in 24 rows", async () => {
     await create("ORDERS", 3_000, 200);
     await create("EVENTS", 300, 200);
     await createBucket();
     await putKeys(30, "old");
+    await createConsumer(stage.nc, "ORDERS", { durable_name: "billing" });
+    await answer(stage.nc, await fetchMessages(stage.nc, "ORDERS", "billing", 450));
     await stage.expect(0, "backup");
     const beforeAccident = new Date().toISOString();
 
     await stage.publish("ORDERS.a", "unsaved", 10);
     await purgeStream(stage.nc, "ORDERS");
     await fill("ORDERS", 20, 10);
-    const purge = await runWithin(24, "undo", "ORDERS");
+    // Two rows are left for the line that names the server, and for longer names.
+    const purge = await runWithin(22, "undo", "ORDERS");
     assert.match(purge, /restart workers.*cannot restore 10 messages.*3,000 messages will be restored.*duplicates/s);
-    assert.equal(purge.match(/duplicates|twice|redelivered/g)?.length, 1, purge);
+    assert.equal(purge.match(/duplicates|twice|redelivered/g)?.length, 2, purge);
+    assert.match(purge, /Unrecoverable:\n {2}ORDERS: lost 10 messages/);
     assert.doesNotMatch(purge, /disk space/);
 
     await jsRequest(stage.nc, "STREAM.DELETE.EVENTS");
@@ -105,5 +109,29 @@ describe("the output of a recovery on a terminal of 80 columns", () => {
       /^Target: .*\nwarning: KV_conf: 2 keys will keep their current values[^:]*:\s+key0\s+and\s+key1\n/,
     );
     assert.equal(merge.match(/^ {2}Consumer "ship".* duplicates/gm)?.length, 2, merge);
+    assert.doesNotMatch(await runWithin(24, "restore", "latest", "--if-exists", "merge"), /warning/);
+  });
+
+  it("gives one command for an earlier loss, which works when pasted", async () => {
+    await stage.create("ORDERS");
+    for (const [index, count] of [100, 50].entries()) {
+      await stage.publish("ORDERS.a", "m", count);
+      await stage.expect(index === 0 ? 0 : 16, "backup");
+      await purgeStream(stage.nc, "ORDERS");
+    }
+    const plan = await stage.expect(0, "undo", "ORDERS", "--dry-run");
+    assert.doesNotMatch(plan, /--if-exists/);
+    assert.match(plan, /Earlier, ORDERS lost messages.*\n +relight undo ORDERS --at /);
+    const result = await stage.expect(3, "undo", "ORDERS", "--yes");
+    assert.deepEqual(result.match(/relight undo \S+(?: --at)?|--if-exists/g), ["relight undo ORDERS"]);
+    assert.match(await stage.expect(0, "undo", "ORDERS", "--yes"), /Restored 100 messages/);
+  });
+
+  it("counts the messages before --first-seq among the excluded ones", async () => {
+    await stage.create("ORDERS");
+    await stage.publish("ORDERS.a", "m", 20);
+    await stage.expect(0, "backup");
+    const range = ["--as", "PART", "--first-seq", "5", "--last-seq", "9"];
+    assert.match(await runWithin(24, "restore", "latest", "ORDERS", ...range), /15 of 20 messages are excluded/);
   });
 });

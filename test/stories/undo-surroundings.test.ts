@@ -39,7 +39,7 @@ describe("the surroundings of an undo", () => {
       own.nc.subscribe("slow", { callback: () => {} });
       own.nc.publish("$JS.API.CONSUMER.MSG.NEXT.S.slow", JSON.stringify({ batch: 1, expires: 9e9 }), { reply: "slow" });
       await eventually(async () => assert.equal((await jsRequest(own.nc, "CONSUMER.INFO.S.work")).num_waiting, 1));
-      const printed = await own.withoutWaiting("undo", "S", "--yes");
+      const printed = await own.withoutWaiting("undo", "S", "--yes", "--verbose");
       assert.match(printed, /a client resumed reading from consumer "work"/);
       assert.doesNotMatch(printed, /the server (?:will|may) delete/);
       await eventually(() => assert.deepEqual([[...worker.got], worker.unasked], [[...newer, ...old], 0]));

@@ -57,6 +57,8 @@ export class ConfigurationText {
   readonly root: unknown;
   /** Whether a value may come from the environment. */
   readonly hasVariables: boolean;
+  /** The lists of valid keys that the faults already contain. */
+  readonly listedKeys = new Set<string>();
   readonly #lines = new LineCounter();
   readonly #aliases = new Map<Alias, Node>();
   readonly #faults: Fault[] = [];
@@ -110,6 +112,7 @@ export class ConfigurationText {
   /** Forgets the faults so far, to read another part. */
   withoutFaults(): this {
     this.#faults.length = 0;
+    this.listedKeys.clear();
     return this;
   }
 

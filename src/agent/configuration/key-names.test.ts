@@ -99,6 +99,13 @@ describe("suggestions", () => {
     ];
     for (const text of texts) assert.throws(() => read(text), /unknown key "\w+"; valid keys:/, text);
   });
+
+  it("list the valid keys of a section only once", () => {
+    assert.throws(
+      () => read("first: 1\nsecond: 2\nretention: {third: 3}"),
+      /"first"; valid keys: context.*\n.*"second"; see the valid keys above\n.*"third"; valid keys: every/,
+    );
+  });
 });
 
 describe("warnings", () => {

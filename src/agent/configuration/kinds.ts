@@ -129,7 +129,7 @@ export function findUnknownKeys({ keys, hasFreeNames }: Kind<unknown>, node: unk
     const spelling = nameOf(key);
     const known = Object.entries(keys).find(([name]) => hasFreeNames || plainly(name) === plainly(spelling));
     if (known) findUnknownKeys(known[1].kind, value, text);
-    else text.wrong(key, unknownKey(spelling, keys));
+    else text.wrong(key, unknownKey(spelling, keys, text.listedKeys));
   }
 }
 
@@ -238,7 +238,7 @@ export function section<Known extends Keys>(
         const spelling = nameOf(key);
         const [name, known] = bySpelling.get(plainly(spelling)) ?? [];
         if (name === undefined) {
-          if (!amongOthers) text.wrong(key, unknownKey(spelling, keys));
+          if (!amongOthers) text.wrong(key, unknownKey(spelling, keys, text.listedKeys));
           continue;
         }
         const earlierSpelling = spellings.get(name);

@@ -18,15 +18,16 @@ const schedule = /^(?:schedule|interval)$/;
 /**
  * The error for a key that a section does not have. A suggestion must not change the meaning, and similar names often
  * mean something else: `include` and `exclude`, `rpo` and `rto`, `no_verify` and `verify`. So this suggests a key only
- * for a known synonym, or for a single typo that has one possible correction.
+ * for a known synonym, or for a single typo that has one possible correction. Otherwise it lists the valid keys,
+ * unless `listed` shows that an earlier error has done so.
  */
-export function unknownKey(name: string, keys: KeyTree): string {
+export function unknownKey(name: string, keys: KeyTree, listed: Set<string>): string {
   // What follows the colon may be a password.
   if (name.includes(":")) return `missing space after "${name.split(":")[0]}:"`;
-  return `unknown key "${name}"; ${advice(plainly(name.replace(/\s/g, "")), keys)}`;
+  return `unknown key "${name}"; ${advice(plainly(name.replace(/\s/g, "")), keys, listed)}`;
 }
 
-function advice(plainName: string, keys: KeyTree): string {
+function advice(plainName: string, keys: KeyTree, listed: Set<string>): string {
   if (schedule.test(plainName) && "every" in keys) return 'set the schedule with "every" or "cron"';
   if (schedule.test(plainName) && "backup" in keys)
     return 'set the backup schedule with "every" or "cron" under "backup"';
@@ -49,7 +50,10 @@ function advice(plainName: string, keys: KeyTree): string {
 
   const corrections = findKeys(keys, (known) => differByOneTypo(known, plainName));
   if (corrections.length === 1) return `did you mean "${corrections[0]}"?`;
-  return `valid keys: ${Object.keys(keys).join(", ")}`;
+  const list = Object.keys(keys).join(", ");
+  if (listed.has(list)) return "see the valid keys above";
+  listed.add(list);
+  return `valid keys: ${list}`;
 }
 
 const findKeys = (keys: KeyTree, matches: (plainName: string) => boolean): readonly string[] =>

@@ -4,6 +4,7 @@ import { manyMergesWarnings } from "../../restore/merge/report/many-merges.ts";
 import { mergeResultLines } from "../../restore/merge/report/merge-report.ts";
 import { block } from "../../restore/merge/report/plan-lines.ts";
 import type { KeysPlan, PlannedKey } from "../../restore/plan/keys-plan.ts";
+import { withRemarkCodes } from "../../restore/plan/remarks.ts";
 import type { MergePlan, RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../restore/send/execute-restore.ts";
 import { renderPlans } from "./print-plans.ts";
@@ -60,6 +61,14 @@ describe("a brief plan", () => {
     const text = brief(bucketPlan({ keys: [...names.map((key) => changed(key, "10:00:00")), ...later] }));
     assert.equal(text.match(/good\d/g)?.length, 7);
     assert.match(text, /and 40 more \(changed 2027-01-01 10:00:00 UTC\)/);
+    assert.deepEqual(text.match(/key\d+/g), names);
+  });
+
+  it("names every key whose value a revert overwrites or deletes", () => {
+    for (const action of ["change-back", "delete"] as const) {
+      const keys = names.map((key) => ({ key, action, revision: 1, changedAt: "2027-01-01T10:00:00Z" }));
+      assert.deepEqual(brief(bucketPlan({ keys })).match(/key\d+|--json/g), names);
+    }
   });
 
   it("prints a shared warning once, with the streams that it applies to", () => {
@@ -84,14 +93,34 @@ describe("a brief plan", () => {
 });
 
 describe("a brief result", () => {
-  it("repeats a consumer's duplicates only if the swap has changed their number", () => {
+  it("repeats a consumer's duplicates only if the swap has raised their number", () => {
     const done = { plan: streamPlan("A"), seconds: 1, info: { state: {} }, outcome: { notes: [] } };
     const resultWith = (twice: number): string =>
       block(
-        mergeResultLines(done as unknown as ExecutedRestore, { ...purge, consumers: [{ ...ship, twice }] }, purge),
+        mergeResultLines(
+          done as unknown as ExecutedRestore,
+          { ...purge, consumers: [{ ...ship, twice }] },
+          streamPlan("A"),
+        ),
         "brief",
       );
-    assert.doesNotMatch(resultWith(2), /ship/);
+    assert.doesNotMatch(resultWith(1) + resultWith(2), /ship/);
     assert.match(resultWith(9), /"ship": 5 restored messages, up to 9 duplicates/);
+  });
+
+  it("omits a note about workers only if they are back, or if the plan has warned of them", () => {
+    const notes = [
+      'a client resumed reading from consumer "back"',
+      'no client of consumer "ship" has resumed yet; check again in a minute',
+      'could not confirm that clients of consumer "slow" resumed',
+    ];
+    const done = { plan: streamPlan("A"), seconds: 1, info: { state: {} }, outcome: { notes } };
+    const namedAfterWarning = (detail: string): readonly string[] | null => {
+      const shownPlan = withRemarkCodes(streamPlan("A"), [{ code: "stalled-workers", text: "", detail }]);
+      const result = block(mergeResultLines(done as unknown as ExecutedRestore, purge, shownPlan), "brief");
+      return result.match(/(?<=consumer ")\w+/g);
+    };
+    assert.deepEqual(namedAfterWarning('consumers "ship" and "slow"'), ["slow"]);
+    assert.deepEqual(namedAfterWarning('consumer "other"'), ["ship", "slow"]);
   });
 });

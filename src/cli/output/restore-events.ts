@@ -32,6 +32,8 @@ export function restoreEvents(
   // A failure may not name the safety backup, so its announcement is printed late instead of never.
   const unshownSafetyBackups = new Map<string, StreamRestoreEvent>();
   let progress: JobProgress | undefined;
+  // By stream. A wait takes the place of the bar, which would not move.
+  const waits = new Map<string, string>();
   // A single stream that fails its checks prints nothing on stdout. So its target waits for its plan, or follows its error.
   let targetLines: string[] = [];
   const printTargets = (print: (text: string) => void = printText): void => {
@@ -44,6 +46,13 @@ export function restoreEvents(
     else if (event.kind === "maybe-not-loaded")
       printWarning(`missing from the server: ${shortNameList(event.streams)}. ${loadFailureWarning}\n`);
     else if (isNotice(event)) printRunNotice(event, printTimes);
+  };
+  /** Returns false if the event is no wait, or has to be printed as a line. */
+  const showWait = (event: StreamRestoreEvent, screen: Screen): boolean => {
+    if (event.kind !== "notice" || !event.status || detailLevel() === "full") return false;
+    const text = `${event.stream}: ${event.status}`;
+    if (screen.showProgress().showStatus(text)) waits.set(event.stream, text);
+    return waits.has(event.stream);
   };
   return {
     eventJson: (event) => {
@@ -62,6 +71,8 @@ export function restoreEvents(
           break;
         case "stream":
           if (event.event.kind !== "checking" && event.event.kind !== "planned") printTargets();
+          if (event.event.kind !== "planned") waits.delete(event.event.stream);
+          if (showWait(event.event, screen)) break;
           if (!isJob || isShownInJob(event.event, isMerge)) printStreamEvent(event.event, screen);
           else if (isSafetyBackup(event.event)) unshownSafetyBackups.set(event.event.stream, event.event);
           break;
@@ -75,6 +86,7 @@ export function restoreEvents(
           summary.printPlans(event.plans, { isOfMany });
           return;
         case "result": {
+          waits.delete(event.result.stream);
           const safetyBackup = unshownSafetyBackups.get(event.result.stream);
           if (!("error" in event.result)) printTargets();
           else if (safetyBackup) printStreamEvent(safetyBackup, screen);
@@ -91,7 +103,9 @@ export function restoreEvents(
           return printNotice(event);
       }
       // Each event removes the bar.
-      if (isJob && progress) showJobProgress(progress, screen);
+      const [wait] = waits.values();
+      if (wait) screen.showProgress().showStatus(wait);
+      else if (isJob && progress) showJobProgress(progress, screen);
     },
   };
 }

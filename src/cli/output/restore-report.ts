@@ -48,7 +48,7 @@ export function printRestoreResult(
   }
   if (merge && result.status === "restored") {
     const { stream, done } = result;
-    printText(suggest(block(mergeResultLines(done, merge, shownPlan?.merge), detailLevel())));
+    printText(suggest(block(mergeResultLines(done, merge, shownPlan), detailLevel())));
     // A merge keeps every message, so its safety backup has nothing that the stream lacks.
     printIndented([...details(rollbackLines(stream, done)), ...holdLines(done.safetySnapshot, false)]);
     return;

@@ -259,13 +259,18 @@ function printConsumers(consumers: ListedAccidents["consumers"]): void {
 }
 
 function printUndone(undone: UndoneStream): void {
-  // The summary names a later limit.
-  printEarlier({ ...undone, accidents: undone.accidents.filter((one) => !isLaterLimit(one, undone.accidents)) });
+  const report = lossReportOf(undone.results);
+  const listed = undone.unproven ? [] : (report?.onlyInBackup ?? []);
+  // The summary has a command for a later limit, and for each earlier loss that the undo has compared.
+  const isInSummary = (accident: Accident, index: number): boolean =>
+    isLaterLimit(accident, undone.accidents) ||
+    (index > 0 && !accident.audit && listed.some(({ backup, command }) => command && backup === accident.backup));
+  printEarlier({ ...undone, accidents: undone.accidents.filter((accident, index) => !isInSummary(accident, index)) });
   if (undone.nextTry) printNextTry(undone.name, undone.nextTry);
   if (undone.replay) printText(suggest(undone.replay));
   if (undone.refusal) reportError(undone.refusal);
   if (undone.unproven) printUnprovenRemoval(undone.name, undone.unproven);
-  else printLossSummary(lossReportOf(undone.results));
+  else printLossSummary(report);
   printConsumers(undone.otherConsumers.map((accident) => ({ name: undone.name, accident })));
   printBacklogs(undone.backlogs);
   printFallback(undone);

@@ -6,7 +6,7 @@ import { isInShard } from "../../repository/snapshots/shard.ts";
 import { observedAt, type Snapshot, type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
-import { timeText } from "../../text/text.ts";
+import { mixedRunsWarning } from "../plan/mixed-runs-warning.ts";
 import { readRecords } from "../plan/read-records.ts";
 
 /** The part of a snapshot that tells which streams its run has read. */
@@ -31,10 +31,7 @@ export async function warnOfMixedRuns(
   const input = newestOf(backups.filter((state) => recordsWork.get(state)));
   if (input === undefined) return states;
   const older = new Set(await findOlder(repository, backups, input, isMerge));
-  const warning =
-    `this backup is older than the backup of ${input.entry.stream} (${timeText(input.entry.takenAt)}). ` +
-    `This stream may be missing the results of work that consumers of ${input.entry.stream} have already acknowledged. ` +
-    "To avoid this, restore a snapshot that contains all streams";
+  const warning = mixedRunsWarning(input.entry);
   return states.map((state) =>
     older.has(state) ? { ...state, warnings: [...(state.warnings ?? []), warning] } : state,
   );

@@ -157,8 +157,8 @@ function inBackupSentences({
       ];
     case "revisions":
       return [
-        `${count === null ? "earlier revisions" : countText(count, "earlier revision")} ${are} only in ${place}. An existing bucket receives only the latest value of each key`,
-        "To restore the history to a separate bucket",
+        `${count === null ? "earlier revisions" : countText(count, "earlier revision")} ${are} only in ${place}`,
+        "The history can only be restored to a separate bucket",
       ];
     case "lowered":
       return [

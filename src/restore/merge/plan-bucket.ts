@@ -9,6 +9,7 @@ import { countText, shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { changesSettings, raisedLimits } from "../plan/choices.ts";
 import { limitChanges } from "../plan/limit-changes.ts";
+import { withoutMixedRuns } from "../plan/mixed-runs-warning.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { hasStrictMirror } from "./keys/execute-keys.ts";
 import { nanosecondsOf } from "./keys/plan-keys.ts";
@@ -83,11 +84,12 @@ export async function planBucket(
       ? [...limitChanges(config, limits), ...(liftMaxAge && config.max_age ? ["max_age: removed"] : [])]
       : [];
   const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
+  const backupWarnings = states.flatMap(({ restored, warnings = [] }) => (restored || !to ? warnings : []));
   const warnings = [
     ...keys.warnings,
     ...creationWarnings(ages, keys),
     ...revisionWarnings(keys),
-    ...states.flatMap(({ restored, warnings = [] }) => (restored || !to ? warnings : [])),
+    ...(action === "skip" ? withoutMixedRuns(backupWarnings) : backupWarnings),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin
       ? [`this bucket is a mirror and will replicate the entries restored to "${config.mirror?.name}"`]

@@ -5,6 +5,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { applyMerge, followsLiveMessages, type Merge, type Merged } from "../../source/merge/merge-histories.ts";
+import { withoutEarlierLoss } from "../../source/moment-warnings.ts";
 import { retry } from "../../system/until.ts";
 import { restoresTimers, withEarlyDeliveryWarning } from "../plan/early-deliveries.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
@@ -275,7 +276,7 @@ function swapWarnings(
     warnings.push(...publisherWarnings(live.info, target), ...keptForCopiesWarnings(configAfterFlags, streams));
     if (!versionRules(version).copiesByDurable) warnings.push(...queueOriginWarnings(configBeforeFlags, streams));
   }
-  return [...warnings, ...facts.steps.warnings, ...plan.warnings];
+  return [...warnings, ...facts.steps.warnings, ...withoutEarlierLoss(plan.warnings)];
 }
 
 function swapRefusals({ facts, order, target, additions }: Draft, { plan }: PreparedRestore): Refusal[] {

@@ -25,7 +25,7 @@ export async function awaitWatches(
   const findings = Promise.all(watched.map(({ watch }) => watch.findings));
   for (const { stream, watch } of watched) {
     const text = await watch.waitsFor();
-    if (text) onEvent?.({ kind: "notice", stream, text });
+    if (text) onEvent?.({ kind: "notice", stream, text, ...(watch.status && { status: watch.status }) });
   }
   const ended = new AbortController();
   void findings.then(() => ended.abort());

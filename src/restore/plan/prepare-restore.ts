@@ -347,10 +347,12 @@ function editChanges({ backup, edit }: RestoreInputs, { facts, changes }: Conten
   if (!edit) return [];
   const from = backup.config.name;
   const to = edit.config.name;
-  const all = backup.facts.messages;
+  const isFiltered = facts.messages < backup.facts.messages;
+  // The source has already left out the messages before the start.
+  const all = backup.facts.messages + (backup.tail?.history.messages ?? 0);
   return [
     ...(from === to ? [] : [`renamed from ${from} to ${to}`]),
-    ...(facts.messages < all ? [omittedMessagesText(all - facts.messages, all)] : []),
+    ...(isFiltered ? [omittedMessagesText(all - facts.messages, all)] : []),
     ...(changes ?? edit.notes),
   ];
 }

@@ -122,7 +122,7 @@ const checkSequences: RefusalCheck = (one) => {
 const checkConfig: RefusalCheck = ({ config, target }) =>
   configRefusals(config, target, {
     config: `Pass ${Flag.streamConfig} with a corrected stream configuration.`,
-    subjects: `Change the subjects of the existing stream, pass ${Flag.streamConfig} with different subjects, or restore under another name with ${Flag.ifExists} side-by-side or ${Flag.as} NAME.`,
+    subjects: `Change the subjects of the existing stream. With the restore command, you can also pass ${Flag.streamConfig} with different subjects, or restore under another name with ${Flag.ifExists} side-by-side or ${Flag.as} NAME.`,
   });
 
 const checkUnanswered: WarningCheck = ({ target }) =>

@@ -269,6 +269,9 @@ export type StreamRestoreEvent =
   | { readonly kind: "replicating"; readonly stream: string }
   /** A merge: publishers get errors from `blocking` until `opened`. */
   | { readonly kind: "blocking" | "opened" | "putting-back"; readonly stream: string }
-  /** Something that a person should know now, such as why nothing seems to happen. */
-  | { readonly kind: "notice"; readonly stream: string; readonly text: string }
+  /**
+   * Something that a person should know now, such as why nothing seems to happen. `status`: a short form for a progress
+   * line, set if the notice is of no interest once the stream has moved on.
+   */
+  | { readonly kind: "notice"; readonly stream: string; readonly text: string; readonly status?: string }
   | { readonly kind: "put-back"; readonly stream: string; readonly directory: string };

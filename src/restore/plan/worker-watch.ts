@@ -2,6 +2,8 @@ import { type Fault, type Findings, joinFindings } from "./fault.ts";
 
 /** Watches an open stream for its workers or its replicas, beside all other work. It needs the connection of the swap. Nothing rejects. */
 export interface WorkerWatch {
+  /** A short form of `waitsFor`, set if that text is of no interest after the wait. */
+  readonly status?: string;
   readonly findings: Promise<Findings>;
   /** Says what it still waits for, once the quick clients have had their time. Undefined: nothing. */
   waitsFor(): Promise<string | undefined>;

@@ -26,6 +26,20 @@ export const areBack = ({ cutOff, pullsBefore, pullsAfter, isActive }: SeenWorke
 /** Whether a worker has yet to show. One that polls, or was busy with a job, may be silent for any time. Pure. */
 export const isAwaited = (seen: SeenWorkers): boolean => seen.pullsBefore > 0 && !seen.isPaused && !areBack(seen);
 
+const resumedText = (names: string): string => `a client resumed reading from ${names}`;
+const notResumedText = (names: string): string => `no client of ${names} has resumed yet; check again in a minute`;
+
+/**
+ * Whether a note of {@link classifyWorkers} asks nothing new of the operator. `warned`: the consumers whose stalled
+ * workers the plan has already asked to restart, as `formatConsumerNames` lists them. Pure.
+ */
+export function isRoutineNote(note: string, warned = ""): boolean {
+  if (note.startsWith(resumedText(""))) return true;
+  const names = Array.from(note.matchAll(/"([^"]+)"/g), ([, name = ""]) => ({ name }));
+  const areWarned = names.every(({ name }) => warned.includes(`"${name}"`));
+  return note === notResumedText(warned) || (areWarned && note === notResumedText(formatConsumerNames(names)));
+}
+
 /** What a result says about workers. `isTimeUp`: healthy ones have had all the time that they need to return. Pure. */
 export function classifyWorkers(all: readonly SeenWorkers[], { isTimeUp }: { readonly isTimeUp: boolean }): Findings {
   const sorted = all.toSorted((a, b) => a.name.localeCompare(b.name));
@@ -39,8 +53,8 @@ export function classifyWorkers(all: readonly SeenWorkers[], { isTimeUp }: { rea
   return {
     faults: (groups.stuck ?? []).map(stuckFault),
     notes: [
-      ...note(groups.back, (names) => `a client resumed reading from ${names}`),
-      ...note(groups.unseen, (names) => `no client of ${names} has resumed yet; check again in a minute`),
+      ...note(groups.back, resumedText),
+      ...note(groups.unseen, notResumedText),
       ...note(groups.paused, (names) => `did not wait for clients of paused ${names}`),
       ...note(
         groups.seemBack,

@@ -137,9 +137,8 @@ export class Workers {
       return waiting.length === 0;
     };
     if ((await until(context, quickly, haveEnded)) || patience.withinMs === 0) return true;
-    this.#notify(
-      `waiting up to ${patience.withinMs / 1000} s for pull requests on ${formatConsumerNames(waiting)} to finish`,
-    );
+    const wait = `waiting up to ${patience.withinMs / 1000} s for pull requests`;
+    this.#notify(`${wait} on ${formatConsumerNames(waiting)} to finish`, `${wait} to finish`);
     if (!(await until(context, patience, haveEnded)))
       this.#notify(`pull requests on ${formatConsumerNames(waiting)} are still pending and will be interrupted`);
     return true;
@@ -230,6 +229,7 @@ export class Workers {
     };
     return {
       findings: find(),
+      status: `online. Waiting up to ${timings.workersReturn.withinMs / 1000} s for clients (safe to interrupt)`,
       waitsFor: async () => {
         await initialWait;
         if (awaited().length === 0 || leftMs() <= 0) return undefined;
@@ -297,8 +297,8 @@ export class Workers {
     });
   }
 
-  #notify(text: string): void {
-    this.#context.onEvent?.({ kind: "notice", stream: this.#stream, text });
+  #notify(text: string, status?: string): void {
+    this.#context.onEvent?.({ kind: "notice", stream: this.#stream, text, ...(status && { status }) });
   }
 
   async #list(): Promise<readonly ConsumerInfo[]> {

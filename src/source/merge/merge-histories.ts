@@ -9,6 +9,7 @@ import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
+import { withoutEarlierLoss } from "../moment-warnings.ts";
 import { drain } from "../read-edited.ts";
 import { type Alignment, type AlignOptions, align } from "./align.ts";
 import { firstSince, type History, readOnly } from "./history.ts";
@@ -262,4 +263,4 @@ function bytesOf(history: History, count: number): number {
 
 /** What a backup says of its consumers' positions is not true of a merge, which sets them itself. Pure. */
 export const warningsOfMessages = ({ description: { warnings, inexact = [] } }: History): readonly string[] =>
-  warnings.filter((text) => !inexact.some((one) => one.outcome === "behind" && one.text === text));
+  withoutEarlierLoss(warnings).filter((text) => !inexact.some((one) => one.outcome === "behind" && one.text === text));

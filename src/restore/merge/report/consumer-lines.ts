@@ -119,8 +119,14 @@ export function consumerOutcomeLines(
   planned: readonly MergedConsumer[],
   options: LineOptions,
 ): PlanLine[] {
-  const plannedLines = new Set(planned.map((consumer) => briefLine(consumer, options)));
-  const changed = consumers.filter((consumer) => !plannedLines.has(briefLine(consumer, options)));
+  const plannedByName = new Map(planned.map((consumer) => [consumer.name, consumer]));
+  const changed = consumers.filter((consumer) => {
+    const expected = plannedByName.get(consumer.name);
+    if (!expected) return true;
+    // The plan's bound still holds for fewer duplicates.
+    const twice = Math.max(consumer.twice, expected.twice);
+    return briefLine({ ...consumer, twice }, options) !== briefLine(expected, options);
+  });
   const isNewlyReordered = consumers.some(isOutOfOrder) && !planned.some(isOutOfOrder);
   const brief = [
     ...shown(changed, (consumer) => [briefLine(consumer, options)]),

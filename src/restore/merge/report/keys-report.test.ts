@@ -43,10 +43,10 @@ describe("the plan of a KV undo", () => {
   const accident = Array.from({ length: 40 }, (_, index) => reverted(`a${index + 10}`, `10:05:${index + 10}`));
   const many = planOf([...accident, reverted("z.good", "15:30:00")]);
 
-  it("lists a later write first among many, and gives the times of the keys that it omits", () => {
+  it("lists a later write first among many, and gives the times and names of the keys that get no row", () => {
     const text = block(keysPlanLines(noRemarks, many));
     assert.match(text, /Reverts to\n +z\.good +2027-01-01 15:30:00 /);
-    assert.match(text, /^ +and 16 more \(changed 2027-01-01 10:05:10 to 2027-01-01 10:05:25 UTC\)\n +Use --json/m);
+    assert.match(text, /^ +and 16 more \(changed 2027-01-01 10:05:10 to 2027-01-01 10:05:25 UTC\): a25, .* and a10$/m);
     assert.equal(many.keys[0]?.key, "a10", "the plan stays sorted by name");
   });
 

@@ -24,6 +24,8 @@ const widestName = 28;
 const widestNameInTable = 23;
 /** So many keys of each group are named in a short plan. */
 const namedKeys = 5;
+/** Any overwritten value may be a good write, so a plan names far more of those keys. */
+const namedOverwrites = 100;
 /** A brief plan with more keys than this sums them up. */
 const fewKeys = 4;
 /** Changes that are further apart than this are not taken for one accident. */
@@ -69,8 +71,9 @@ export function keysPlanLines({ changes, warnings }: RestorePlan, plan: KeysPlan
     const isImpossible = action === "impossible";
     const full = isShort && !isImpossible ? `${title} ${keyNames(some)}.` : table(shownKeys);
     const later = overwrites ? countLaterChanges(some) : 0;
-    const listHint = overwrites && some.length > namedKeys ? ` Use ${Flag.json} for the full list.` : "";
-    const summary = later > 0 ? table(Math.min(later, shownKeys)) : `${title} ${briefKeyNames(some)}.${listHint}`;
+    const listHint = overwrites && some.length > maxNames(some) ? ` Use ${Flag.json} for the full list.` : "";
+    const summary =
+      later > 0 ? table(Math.min(later, shownKeys)) : `${title} ${briefKeyNames(some)}${changedText(some)}.${listHint}`;
     const lines = inTwoLengths({
       brief: [isImpossible || keys.length <= fewKeys ? full : summary],
       full: [caution(full, action !== "change-back" && action !== "bring-back")],
@@ -115,7 +118,7 @@ export function keysResultLines(plan: KeysPlan, outcome: KeysOutcome, done: Exec
     `Wrote ${written} to "${plan.stream}" in ${formatSeconds(done.seconds)}.`,
     ...details(parts.length > 0 ? [`${nameList(parts)}.`] : []),
     ...inSection("loss", left.length > 0 ? skipped : []),
-    ...aftermathLines(done),
+    ...aftermathLines(done, { hasRemovedData: changedBack + deleted > 0 }),
   ];
 }
 
@@ -125,9 +128,13 @@ function countLaterChanges(keys: readonly PlannedKey[]): number {
   return times.findLastIndex((time, index) => time - (times[index + 1] ?? time) > pauseMs) + 1;
 }
 
+const losesValue = ({ action }: PlannedKey): boolean => action === "change-back" || action === "delete";
+
+const maxNames = (keys: readonly PlannedKey[]): number => (keys.some(losesValue) ? namedOverwrites : namedKeys);
+
 function briefKeyNames(keys: readonly PlannedKey[]): string {
-  const names = keys.slice(0, namedKeys).map(({ key }) => visibleText(key));
-  return countedNameList(names, keys.length) + changedText(keys);
+  const names = keys.slice(0, maxNames(keys)).map(({ key }) => visibleText(key));
+  return countedNameList(names, keys.length);
 }
 
 /** The latest changes are the likeliest to be good writes from after the accident, so a shortened list starts with them. */
@@ -167,8 +174,8 @@ function changeTable(keys: readonly PlannedKey[], { kind }: KeysPlan, maxRows: n
   if (rest.length === 0) return lines;
   return [
     ...lines,
-    `  and ${groupDigits(rest.length)} more${changedText(rest)}`,
-    `  Use ${Flag.json} for the full list.`,
+    `  and ${groupDigits(rest.length)} more${changedText(rest)}${rest.some(losesValue) ? `: ${briefKeyNames(rest)}` : ""}`,
+    ...(rest.some(losesValue) && rest.length <= namedOverwrites ? [] : [`  Use ${Flag.json} for the full list.`]),
   ];
 }
 

@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from "node:util";
 import { isBucketName } from "../../../archive/read/bucket-content.ts";
 import { sequenceRangeText } from "../../../formats/sequence-text.ts";
 import { Flag } from "../../../hints/flag.ts";
@@ -45,9 +44,14 @@ export function mergePlanLines(plan: RestorePlan, merge: MergePlan): PlanLine[] 
   if (isOnlyOpened) return [`Stream "${stream}" is already restored and will be reopened for publishing.`];
   const isAppend = merge.way === "append";
   const which = messages > 0 ? ` (${isAppend ? "original " : ""}${sequencesText(returning)})` : "";
+  const restored = `${countText(messages, "message")} will be restored`;
+  const restoredLines = inTwoLengths({
+    brief: [`${restored}${isAppend ? " with new sequence numbers and timestamps" : which}.`],
+    full: [`${restored}${which}.`],
+  });
   return [
     `Stream "${stream}"${found === "missing" ? " will be recreated" : ""}:`,
-    ...(messages === 0 && moves.length > 0 ? [] : [`${countText(messages, "message")} will be restored${which}.`]),
+    ...(messages === 0 && moves.length > 0 ? [] : restoredLines),
     ...tailLines(plan.tail),
     ...takenLines(merge),
     ...(isAppend ? [] : stayingLines(plan, merge)),
@@ -146,14 +150,11 @@ export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly (stri
     : [...roomRemarks(plan, merge), ...plan.changes, ...generalWarnings(plan, merge), ...plan.warnings]),
 ];
 
-const appendLines = inTwoLengths({
-  brief: ["The messages will be republished with new sequence numbers and timestamps."],
-  full: [
-    "Restored messages will be appended with new sequence numbers and timestamps.",
-    caution("All matching consumers and subscribers will receive the restored messages."),
-    "The stream will stay online, and nothing will be deleted.",
-  ],
-});
+const appendLines = details([
+  "Restored messages will be appended with new sequence numbers and timestamps.",
+  caution("All matching consumers and subscribers will receive the restored messages."),
+  "The stream will stay online, and nothing will be deleted.",
+]);
 
 const offerLines = ({ refusedSeconds }: MergePlan): PlanLine[] =>
   inTwoLengths({
@@ -216,8 +217,9 @@ function generalWarnings(
   ];
 }
 
-/** What a merge did, after a heading. `planned`: the plan that was shown, which the brief lines do not repeat. Pure. */
-export function mergeResultLines(done: ExecutedRestore, merge: MergePlan, planned?: MergePlan): PlanLine[] {
+/** What a merge did, after a heading. The brief lines do not repeat `shownPlan`. Pure. */
+export function mergeResultLines(done: ExecutedRestore, merge: MergePlan, shownPlan?: RestorePlan): PlanLine[] {
+  const planned = shownPlan?.merge;
   const { plan, seconds, info, refusedSeconds } = done;
   const { messages } = merge.returning;
   const isAppend = merge.way === "append";
@@ -235,7 +237,8 @@ export function mergeResultLines(done: ExecutedRestore, merge: MergePlan, planne
     ...(move === alone ? [] : [`${moveText(move, true)}.`]),
     ...inTwoLengths({ brief: correctedDuplicates(move, planned), full: repeatLines(move) }),
   ]);
-  const isRenumberedAsPlanned = isDeepStrictEqual(merge.renumbered, planned?.renumbered);
+  // Messages that were published after the plan move by the same amount.
+  const isRenumberedAsPlanned = merge.renumbered?.by === planned?.renumbered?.by;
   return [
     `Done in ${formatSeconds(seconds)}. ${alone ? moveText(alone, true) : result}.`,
     ...moveLines,
@@ -247,7 +250,7 @@ export function mergeResultLines(done: ExecutedRestore, merge: MergePlan, planne
     ...(refusedSeconds === undefined || isAppend
       ? []
       : details([`Publishes were rejected for ${formatSeconds(refusedSeconds)}.`])),
-    ...aftermathLines(done),
+    ...aftermathLines(done, { shownPlan }),
   ];
 }
 

@@ -1,12 +1,33 @@
 import { faultLines } from "../../plan/fault.ts";
+import { codedRemarks } from "../../plan/remarks.ts";
+import type { RestorePlan } from "../../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
-import { inSection, type Line } from "./plan-lines.ts";
+import { isRoutineNote } from "../../swap/classify-workers.ts";
+import { detailsUnless, inSection, type Line } from "./plan-lines.ts";
+
+interface Aftermath {
+  /** The plan that the operator has seen. */
+  readonly shownPlan?: RestorePlan | undefined;
+  /** The safety snapshot has something that the stream now lacks. */
+  readonly hasRemovedData?: boolean;
+}
 
 /** What the result of every merge says of its surroundings and its safety backup. Pure. */
-export const aftermathLines = ({ outcome, safety, safetySnapshot }: ExecutedRestore): Line[] => [
-  ...inSection("action", [...faultLines(outcome), ...outcome.notes.map((note) => `note: ${note}`)]),
-  ...inSection("aftermath", [
-    ...(safety ? [`Saved the previous state in ${safety}`] : []),
-    ...(safetySnapshot ? [`Saved the previous state as snapshot ${safetySnapshot}.`] : []),
-  ]),
-];
+export function aftermathLines(
+  { outcome, safety, safetySnapshot }: ExecutedRestore,
+  { shownPlan, hasRemovedData = false }: Aftermath,
+): Line[] {
+  const warned = codedRemarks(shownPlan).find(({ code }) => code === "stalled-workers")?.detail;
+  const notes = outcome.notes.flatMap((note) => detailsUnless(!isRoutineNote(note, warned), [`note: ${note}`]));
+  return [
+    ...inSection("action", [...faultLines(outcome), ...notes]),
+    ...inSection("aftermath", [
+      // Unlike a snapshot, a directory never expires, so the operator has to delete it.
+      ...(safety ? [`Saved the previous state in ${safety}`] : []),
+      ...detailsUnless(
+        hasRemovedData,
+        safetySnapshot ? [`Saved the previous state as snapshot ${safetySnapshot}.`] : [],
+      ),
+    ]),
+  ];
+}
