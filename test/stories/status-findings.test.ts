@@ -170,6 +170,36 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12")) {
       assert.deepEqual(Object.keys(await readStatus(0)), ["consumer DELETED"]);
     });
 
+    it("CU-17: restored messages reach a consumer whose filter was narrow in a backup after the loss", async () => {
+      await stage.create("ORDERS");
+      await setConsumer("ORDERS", { filter_subject: "ORDERS.*" });
+      const evicted = [...(await stage.publish("ORDERS.eu", "eu", 5)), ...(await stage.publish("ORDERS.us", "us", 5))];
+      const skipped = await stage.publish("ORDERS.eu", "skipped", 3);
+      await stage.publish("ORDERS.us", "last", 1);
+      await stage.expect(0, "backup");
+      await update("ORDERS", { max_msgs: 4 });
+      await setConsumer("ORDERS", { filter_subject: "ORDERS.us" });
+      await work("ORDERS", 1);
+      await stage.expect(0, "backup");
+      await setConsumer("ORDERS", { filter_subject: "ORDERS.*" });
+      async function expectDeliveries(expected: readonly string[]): Promise<void> {
+        const shipped: string[] = [];
+        await eventually(async () => {
+          shipped.push(...(await drain("ORDERS")));
+          for (const text of expected) assert.ok(shipped.includes(text), `${text} is not among ${shipped}`);
+        });
+      }
+
+      const output = await stage.withoutWaiting("undo", "ORDERS", "--yes");
+      assert.match(output, /passed 3 messages .*\n +relight undo ORDERS --consumer ship/);
+      await expectDeliveries(evicted);
+      await stage.expect(0, "backup");
+      assert.deepEqual(Object.keys(await readStatus(3)), ["skipped-messages ORDERS"]);
+      await stage.withoutWaiting("undo", "ORDERS", "--consumer", "ship", "--yes");
+      await expectDeliveries(skipped);
+      assert.deepEqual(await readStatus(0), {});
+    });
+
     it("RP-125: tells a purge from expired TTLs", { skip: version === "2.10" }, async () => {
       const streams = ["EXPIRED", "PURGED", "TRIMMED", "QUEUE", "QUEUE_EXPIRED"];
       const ttl = headers();

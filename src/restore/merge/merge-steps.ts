@@ -50,6 +50,8 @@ export interface MergeStepsOptions {
   readonly until: bigint | undefined;
   /** The consumers that an unfinished merge has planned. */
   readonly consumers?: ReadonlySet<string> | undefined;
+  /** See `MergeOptions`. Of several with one name, the last counts. */
+  readonly currentConsumers?: History["consumers"] | undefined;
   readonly keepOrder?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -181,7 +183,7 @@ export class MergeSteps {
     step: Step,
     options: MergeOptions & Pick<MirrorOptions, "backedUpAt"> = {},
   ): Promise<Merge> {
-    const { config, relatives, until, consumers, keepOrder, hasOtherMerge, signal } = this.#options;
+    const { config, relatives, until, consumers, currentConsumers, keepOrder, hasOtherMerge, signal } = this.#options;
     // A mirror, or the origin of a mirror, may have lost messages that no backup has. It is usable only until a step
     // renumbers messages, because it keeps the original sequences.
     const mirrors = mirrorInputs(this.#session, { config, older: mergedSoFar, newer }, relatives, signal);
@@ -196,7 +198,8 @@ export class MergeSteps {
     const inherited = await this.#inheritedShifts(newer, options);
     const after = await this.#lastReservedSequence(older, newer, step, { ...options, inherited });
     const hasCopies = isCopy(config) || isCopied(relatives);
-    const merging = { ...options, consumers, keepOrder, hasOtherMerge, hasCopies, inherited, signal, after };
+    const ofConsumers = { consumers, currentConsumers, keepOrder };
+    const merging = { ...options, ...ofConsumers, hasOtherMerge, hasCopies, inherited, signal, after };
     const merge = await this.#withoutDuplicates(await findMerge(older, newer, merging), newer, merging);
     this.omitted.excluded += merge.excluded;
     this.isByContent ||= merge.isByContent === true;

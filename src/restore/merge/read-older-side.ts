@@ -61,6 +61,7 @@ export async function readOlderSide(
     hasOtherMerge: wasMergedWithout(backups, options.journal.lastRestore(config.name)),
     until,
     consumers,
+    currentConsumers: [...saved, ...(live ? [live] : [])].flatMap((history) => history.consumers),
     keepOrder,
     signal,
   });

@@ -64,6 +64,11 @@ export interface MergeOptions extends AlignOptions {
   readonly only?: SequenceRanges | undefined;
   /** These consumers come back even if the newer history goes on without them. If it is a new stream, ephemeral ones do too. */
   readonly consumers?: ReadonlySet<string> | undefined;
+  /**
+   * The consumers whose settings the result of all steps will have. Their filters decide which restored messages are
+   * owed. A backup in between may have a narrower filter, and a later step would take the rest for acknowledged.
+   */
+  readonly currentConsumers?: History["consumers"] | undefined;
   /** Consumers go back to the first message that they lack, also where that repeats others. */
   readonly keepOrder?: boolean | undefined;
   readonly leaveOut?: (older: History, lacking: SequenceRanges, alignment: Alignment) => Promise<readonly LeftOut[]>;
@@ -115,6 +120,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
   const open = await unacknowledged([...newer.consumers, ...gone], {
     older,
     signal,
+    currentConsumers: options.currentConsumers,
     returning: alignment.older.placedIn(returning, lacking),
     hasSameSequences: relation === "continued" && alignment.older.last === alignment.newer.last,
   });

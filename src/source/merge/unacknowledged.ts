@@ -22,6 +22,8 @@ export interface ReturningMessages {
   readonly older: History;
   /** Whether a sequence in the configuration of a newer consumer means a message of the older history. */
   readonly hasSameSequences: boolean;
+  /** See `MergeOptions`. */
+  readonly currentConsumers?: readonly ArchivedConsumer[] | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -37,9 +39,10 @@ export async function unacknowledged(
   messages: ReturningMessages,
 ): Promise<Map<string, SequenceRanges>> {
   const before = new Map(messages.older.consumers.map((one) => [one.name, one]));
+  const currentConfigs = new Map(messages.currentConsumers?.map(({ name, config }) => [name, config]));
   const all = consumers.map((consumer) => ({
     name: consumer.name,
-    filters: filtersOf(consumer.config)
+    filters: filtersOf(currentConfigs.get(consumer.name) ?? consumer.config)
       .filter((text) => text !== ">")
       .map((text) => new SubjectPattern(text)),
     found: new SequenceRanges(),
