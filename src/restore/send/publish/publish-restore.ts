@@ -166,7 +166,7 @@ async function fillTrailingGap(destination: Destination): Promise<void> {
   });
 }
 
-/** Creates the stream and publishes all its messages. Returns notes about the headers that had to be removed. */
+/** Creates the stream and publishes all its messages. Returns notes for the operator. */
 async function createAndPublish(destination: Destination): Promise<readonly string[]> {
   const { context, session, prepared, interim } = destination;
   const { plan, facts } = prepared;
@@ -176,8 +176,19 @@ async function createAndPublish(destination: Destination): Promise<readonly stri
   if (firstSequence > 1) await session.api.request(`STREAM.PURGE.${plan.config.name}`, { seq: firstSequence });
   if (facts.messages === 0) return [];
   const batches = messagesToPublish(context, prepared);
-  return await publishWithFillers(destination, { firstSequence, fillerSubject: interim.gapTo, batches });
+  const notes = await publishWithFillers(destination, { firstSequence, fillerSubject: interim.gapTo, batches });
+  const isReplayable = (interim.config.num_replicas ?? 1) > 1 && interim.config.subject_transform !== undefined;
+  return isReplayable ? [...notes, restartNote] : notes;
 }
+
+/**
+ * The Raft log has the temporary subjects until the servers compact it, every 2 to 3 minutes. A memory replica that
+ * restarts before then replays the log without the subject transform. A message with a wrong `Nats-Expected-Last-Msg-Id`
+ * forces the compaction up to 2.12.8, but must not be sent: 2.14.6 takes it for a write error, and stops the stream.
+ */
+const restartNote =
+  "do not restart this stream's servers for 3 minutes, or their replicas will store wrong subjects. " +
+  "If one restarts, restart it again after that time";
 
 interface PublishRequest {
   readonly firstSequence: number;
