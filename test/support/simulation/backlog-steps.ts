@@ -31,6 +31,7 @@ export async function deliverMissed(installation: Installation): Promise<void> {
     let ran = await change(installation, command);
     if (JSON.stringify(ran.summary).includes("must be raised first")) {
       await installation.parts.application.removeLimit(ledger.spec);
+      installation.note("lifted-limit", key);
       await installation.observe();
       ran = await change(installation, command);
     }

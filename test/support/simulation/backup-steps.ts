@@ -112,8 +112,13 @@ function judgeExpectedReports(installation: Installation, { alarms }: Status): v
     const mayBeUnread = installation.has("trim", key) && !warning.text.includes("missed messages");
     // A restart removes an in-memory consumer, and its successor can skip the backlog.
     const mayHaveRestarted = installation.ledgers.get(key)?.spec.consumers.some(({ isInMemory }) => isInMemory);
+    // The application's next start lowers a limit again that the operator has lifted, and that removes messages.
+    const isLoweredAgain = installation.has("lifted-limit", key) && warning.text.includes("max_msgs was lowered");
     const mayBeTrue =
-      mayBeUnread || installation.has("gaps", key) || (mayHaveRestarted && warning.kind === "skipped-messages");
+      mayBeUnread ||
+      isLoweredAgain ||
+      installation.has("gaps", key) ||
+      (mayHaveRestarted && warning.kind === "skipped-messages");
     if (isCritical(warning) || !(installation.has("accident") || installation.isDisturbed || mayBeTrue))
       reportFalseAlarm(installation, warning);
   }

@@ -223,6 +223,7 @@ export async function playAccident(installation: Installation, step: Accident): 
       return await afterRestart(installation, () => true);
     case "rename-account":
       await servers.renameAccount();
+      for (const ledger of installation.ledgers.values()) ledger.accountRenamed();
       return await afterRestart(installation, () => true);
     case "lower-limit":
       expectReport(

@@ -28,6 +28,9 @@ interface Plan {
   readonly merge?: {
     readonly returning: { readonly messages: number };
     readonly consumers: readonly { readonly name: string; readonly twice: number }[];
+    readonly moved?: {
+      readonly moves: readonly { readonly name: string; readonly cause: string; readonly skipped: number }[];
+    };
   };
 }
 
@@ -89,5 +92,8 @@ function announcementOf(
     mayComeEarly: warnings.some(saysEarly),
     isDelivery: args.includes("--missed"),
     maxRepeats: new Map(bounds),
+    maxSkipped: new Map(
+      merge?.moved?.moves.filter(({ cause }) => cause === "time").map(({ name, skipped }) => [name, skipped]),
+    ),
   };
 }

@@ -68,6 +68,22 @@ describe("the ledger of a stream", () => {
 
   const codesOf = (findings: readonly { code: string }[]): string[] => findings.map(({ code }) => code);
 
+  it("lets an undo to a time pass only the messages that a merge has rewound over", () => {
+    const judge = (backlog: readonly number[], skipped: number): string[] => {
+      const ledger = new StreamLedger(spec);
+      ledger.published(new Map([1, 2, 3].map((id) => [id, "s"])));
+      ledger.observe(view([1, 2, 3], [2, 3]), false);
+      ledger.backedUp();
+      ledger.observe(view([1, 3], [3]), true);
+      ledger.observeCommand(view([1, 2, 3], [1, 2, 3]), merge);
+      ledger.observeCommand(view([1, 2, 3], backlog), { ...merge, maxSkipped: new Map([["c1", skipped]]) });
+      return codesOf(ledger.judgeSkipped());
+    };
+    assert.deepEqual(judge([2, 3], 1), []);
+    assert.deepEqual(judge([2, 3], 0), ["skipped-messages"]);
+    assert.deepEqual(judge([3], 2), ["skipped-messages"]);
+  });
+
   it("requires each plain publish to an existing stream once, in any order", () => {
     const judge = (ledger: StreamLedger, ids: readonly number[], announcement = merge): string[] => {
       for (const id of [5, 6])

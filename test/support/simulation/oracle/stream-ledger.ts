@@ -33,6 +33,8 @@ export interface Announcement {
   readonly admitsLostPublishes?: boolean;
   /** By consumer: how many messages it may receive again. */
   readonly maxRepeats: ReadonlyMap<string, number>;
+  /** By consumer: how many messages of its backlog it passes, because the operator has asked for its position at a time. */
+  readonly maxSkipped?: ReadonlyMap<string, number>;
 }
 
 export const idsOf = (view: StreamView | undefined): number[] => view?.messages.map(({ id }) => id) ?? [];
@@ -69,12 +71,16 @@ export class StreamLedger {
   readonly #owed = new Map<string, Set<number>>();
   /** By consumer: the finished messages that a recovery has queued again, and that the consumer has not received since. */
   readonly #queuedRepeats = new Map<string, Set<number>>();
+  /** By consumer: the present messages that it had left behind, and that only the rewind of a merge has queued. */
+  readonly #rewoundOver = new Map<string, Set<number>>();
   /** By delivered message: the newest message that had been published by then. A limit removes it after that one. */
   readonly #appendedAfter = new Map<number, number>();
   /** The lost messages of an interest stream that no consumer needed, and that a restore therefore drops. */
   readonly #unneeded = new Set<number>();
   #unsavedLosses: number[] = [];
   #backedUpConfig: string | undefined;
+  /** The last backup under each former name of the account stays restorable. */
+  readonly #configsBeforeRename: (string | undefined)[] = [];
   /** What the backup at the end of a restore has stored. */
   #restoredConfig: string | undefined;
   /** The publishes during the current command. */
@@ -168,6 +174,10 @@ export class StreamLedger {
       if (isInMemory && this.view && !this.view.consumers[name]) this.#awaited.delete(name);
     for (const [name, { backlog }] of Object.entries(this.view?.consumers ?? {}))
       this.#awaited.set(name, new Set([...this.#stillAwaited(name), ...backlog]));
+  }
+
+  accountRenamed(): void {
+    this.#configsBeforeRename.push(this.#backedUpConfig, this.#restoredConfig);
   }
 
   /** A slow backup has committed these messages, which may be lost by now. */
@@ -400,7 +410,9 @@ export class StreamLedger {
     if (before && !view) yield { invariant: 1, code: "removed-stream", text: "the stream was deleted" };
     if (!view || isCopy(this.spec)) return;
     // A missing stream returns as it was backed up, which may be with a lowered limit.
-    const expected = before ? [before.config] : [this.#declaredConfig, this.#backedUpConfig, this.#restoredConfig];
+    const expected = before
+      ? [before.config]
+      : [this.#declaredConfig, this.#backedUpConfig, this.#restoredConfig, ...this.#configsBeforeRename];
     const isSameConfig = expected.includes(view.config);
     if (!isSameConfig && !announcement?.changesSettings)
       yield {
@@ -435,6 +447,7 @@ export class StreamLedger {
       // A replacement returns to the backup's positions, so only what a backup saw waiting is owed then.
       const stillOwed = removesMessages ? earlierBacklog.filter((id) => awaited.has(id)) : earlierBacklog;
       for (const id of [...stillOwed, ...returned.filter((one) => awaited.has(one))]) setOf(this.#owed, name).add(id);
+      this.#followRewind(name, backlog, returned.length > 0, announcement);
       // A repeat counts against the plan that has caused it, also if an accident has interrupted it since.
       const queued = setOf(this.#queuedRepeats, name);
       const added = without([...backlog, ...this.jobsOf(name).receivedDuringCommand], [...earlierBacklog, ...queued]);
@@ -450,6 +463,21 @@ export class StreamLedger {
           text: `${name} gets finished messages again: ${listIds(repeats)}, but the plan allows ${bound}`,
         };
     }
+  }
+
+  /**
+   * A merge can rewind a consumer over messages before its start. An undo to the consumer's position at a time passes them
+   * again, which skips no work if its plan has counted them. Any other skipped message stays owed.
+   */
+  #followRewind(name: string, backlog: readonly number[], hasRestored: boolean, { maxSkipped }: Announcement): void {
+    const before = this.view?.consumers[name];
+    if (!before) return;
+    const rewoundOver = setOf(this.#rewoundOver, name);
+    const passed = without(before.backlog, backlog).filter((id) => rewoundOver.has(id));
+    if (passed.length <= (maxSkipped?.get(name) ?? 0)) for (const id of passed) setOf(this.#owed, name).delete(id);
+    if (!hasRestored) return;
+    const needed = [...before.backlog, ...before.inFlight, ...setOf(this.#awaited, name), ...setOf(this.#owed, name)];
+    for (const id of without(idsOf(this.view), needed)) if (backlog.includes(id)) rewoundOver.add(id);
   }
 
   /** The present messages that a recovery owes to a consumer, and that are out of its reach. */
