@@ -176,11 +176,14 @@ describe("a client without the secret gets nothing", { skip: process.platform !=
     });
     const repository = await Repository.init(new MemoryStore(), undefined);
     await backupToRepository(repository, access, { tool: options.tool });
-    const disposals = context.mock.method(SiteAccess.prototype, Symbol.asyncDispose);
+    const connects = context.mock.method(SiteAccess, "connect");
     const { crash } = SiteServers.prototype;
-    context.mock.method(SiteServers.prototype, "crash", function (this: SiteServers) {
-      assert.equal(disposals.mock.callCount(), 1, "open connections would log in at the ports of killed servers");
-      return crash.call(this);
+    context.mock.method(SiteServers.prototype, "crash", async function (this: SiteServers) {
+      const areClosed = await Array.fromAsync(connects.mock.calls, async ({ result }) =>
+        (await result)?.system.isClosed(),
+      );
+      assert.deepEqual(areClosed, [true], "open connections would log in at the ports of killed servers");
+      return await crash.call(this);
     });
     // The second start follows the kill, when the server has all accounts and streams.
     await checkServers(
