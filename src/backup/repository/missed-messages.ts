@@ -193,14 +193,16 @@ const isPlainRestoreOf = ({ record }: LastBackup, { action, backups, isElsewhere
   action === "create" && !isElsewhere && backups.some((takenAt) => takenAt >= record.takenAt);
 
 /**
- * A backed-up consumer with the counters from which it has continued after a plain restore. A count of deliveries that is
- * too low only weakens the proof. A consumer that was created after the restore keeps its old time, so it proves nothing.
+ * A backed-up consumer, with the counters that a plain restore gave it.
+ *
+ * The delivery count may be too low, which only weakens the proof of missed messages. A consumer that was recreated
+ * after the restore is returned unchanged, so that its old creation time excludes it from that proof.
  */
 function asRestored(consumer: StoredConsumer, restore: RestoreRecord, now: StreamRecord): StoredConsumer {
   const created = now.consumers.find(({ name }) => name === consumer.name)?.created;
   if (created === undefined || Date.parse(created) > Date.parse(restore.at)) return consumer;
   const { delivered, ack_floor, num_ack_pending } = consumer;
-  // Servers before 2.15 create the consumers of a memory stream anew.
+  // Servers before 2.15 recreate the consumers of a memory stream.
   const restoredCount =
     now.config.storage === "memory" ? 0 : (num_ack_pending > 0 ? ack_floor : delivered).consumer_seq;
   return { ...consumer, created, delivered: { ...delivered, consumer_seq: restoredCount } };

@@ -89,7 +89,7 @@ export class ProgressLine implements Disposable {
     }
   }
 
-  /** Shows a passing state in place of the bar, until the next update. Returns false if there is no bar to replace. */
+  /** Shows a temporary status in place of the bar, until the next update. Returns false if there is no bar to replace. */
   showStatus(text: string): boolean {
     if (this.#disposed || !this.#bar) return false;
     this.#target.write(`\r${visibleText(text).slice(0, this.#width)}\x1b[K`);

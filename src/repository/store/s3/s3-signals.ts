@@ -1,4 +1,4 @@
-// The SDK sorts and links its middleware anew for each request, which costs noticeable CPU time. `cacheMiddleware`
+// The SDK rebuilds its middleware chain for each request, which costs noticeable CPU time. `cacheMiddleware`
 // avoids that only if `send` gets no options. So the abort signal travels with the command's input instead.
 import type { S3Client } from "@aws-sdk/client-s3";
 
