@@ -10,6 +10,8 @@ export const timings = {
   reachOrigin: { withinMs: 45_000, everyMs: 250 },
   /** A leader that steps down names its successor, so this is quicker than an election. */
   stepDown: { withinMs: 5_000, everyMs: 250 },
+  /** Until each replica of a stream has led it once. A new leader first applies its backlog. */
+  leaderRotation: { withinMs: 60_000, everyMs: 50, longestPauseMs: 100 },
   /** A consumer's leader may have a message a moment before the stream's leader has stored it. */
   leaderCatchesUp: { withinMs: 1_000, everyMs: 100 },
   /** Until every server of a busy cluster knows a new stream or consumer. */

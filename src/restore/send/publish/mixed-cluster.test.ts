@@ -56,7 +56,6 @@ describe("a memory stream in a cluster of nats-servers 2.11 and 2.12", () => {
       const sources = directorySources(await readBackup(path));
       const [result] = await restoreStreams(fresh, { sources, ifExists: "fail", tool });
       assert.equal(result?.status, "restored", JSON.stringify(result));
-      assert.equal(JSON.stringify(result).includes("do not restart this stream's servers"), replicas > 1);
 
       const info = (): Promise<StreamFacts> => jsRequest(nc, `STREAM.INFO.${name}`, undefined, { timeout: 2_000 });
       await eventually(async () => {

@@ -10,12 +10,13 @@ import type { Session } from "../../../jetstream/session.ts";
 import { timings } from "../../../jetstream/timings.ts";
 import { whyNoMirrorPromotion } from "../../../jetstream/version-rules.ts";
 import { readEdited } from "../../../source/read-edited.ts";
-import { type Context, type EventContext, uncancelled } from "../../../system/context.ts";
+import type { Context, EventContext } from "../../../system/context.ts";
 import { until } from "../../../system/until.ts";
 import type { PreparedRestore } from "../../plan/prepare-restore.ts";
 import { inHomeCluster } from "../../plan/prepare-restore.ts";
 import type { StreamRestoreEvent } from "../../plan/restore-plan.ts";
 import { leftOutByMirrors, RemovedHeaders, withoutActedUpon } from "./acted-upon-headers.ts";
+import { compactRaftLog } from "./compact-raft-log.ts";
 import { copyByMirror } from "./copy-by-mirror.ts";
 import { gapConfig, type Interim, interimConfig } from "./interim-config.ts";
 import { MessagePublisher } from "./message-publisher.ts";
@@ -55,8 +56,15 @@ export async function publishRestore(
     if (mirror.isCopied) await fillTrailingGap(destination);
     else notes.push(...(await createAndPublish(destination)));
     context.onEvent?.({ kind: "finishing", stream: config.name });
-    // Until the final update the stream is marked as incomplete, so a kill cannot leave a closed consumer behind.
-    if (consumers.length > 0 && (config.num_replicas ?? 1) > 1) await awaitPublishedReplicas(context, api, config.name);
+    // Until the final update the stream is marked as incomplete, so a kill cannot leave a closed consumer or an
+    // uncompacted log behind.
+    if ((config.num_replicas ?? 1) > 1) {
+      const { streamLastSequence: lastSequence } = facts;
+      const hasPublished = mirror.isCopied ? facts.lastSequence < lastSequence : facts.messages > 0;
+      const published = { stream: config.name, lastSequence, unusedSubject: interim.gapStored };
+      if (hasPublished) await compactRaftLog(context, api, published);
+      else if (consumers.length > 0) await awaitPublishedReplicas(context, api, config.name);
+    }
     const recreated = await recreation.finish();
     await finalizeStream(session, config);
     if (mirror.isCopied) await api.deleteStream(interimNames.origin(config.name, id));
@@ -176,19 +184,8 @@ async function createAndPublish(destination: Destination): Promise<readonly stri
   if (firstSequence > 1) await session.api.request(`STREAM.PURGE.${plan.config.name}`, { seq: firstSequence });
   if (facts.messages === 0) return [];
   const batches = messagesToPublish(context, prepared);
-  const notes = await publishWithFillers(destination, { firstSequence, fillerSubject: interim.gapTo, batches });
-  const isReplayable = (interim.config.num_replicas ?? 1) > 1 && interim.config.subject_transform !== undefined;
-  return isReplayable ? [...notes, restartNote] : notes;
+  return await publishWithFillers(destination, { firstSequence, fillerSubject: interim.gapTo, batches });
 }
-
-/**
- * The Raft log has the temporary subjects until the servers compact it, every 2 to 3 minutes. A memory replica that
- * restarts before then replays the log without the subject transform. A message with a wrong `Nats-Expected-Last-Msg-Id`
- * forces the compaction up to 2.12.8, but must not be sent: 2.14.6 takes it for a write error, and stops the stream.
- */
-const restartNote =
-  "do not restart this stream's servers for 3 minutes, or their replicas will store wrong subjects. " +
-  "If one restarts, restart it again after that time";
 
 interface PublishRequest {
   readonly firstSequence: number;
@@ -246,10 +243,8 @@ async function publishWithFillers(
     }
     await fillUpTo(facts.streamLastSequence + 1);
     await publisher.drained();
-    if (fillerCount > 0) {
+    if (fillerCount > 0)
       await api.request(`STREAM.PURGE.${name}`, { filter: interim.gapStored }, { timeoutMs: 60_000 });
-      await awaitPublishedReplicas(uncancelled(context), api, name);
-    }
     return removedHeaders.notes();
   } finally {
     publisher.close();
