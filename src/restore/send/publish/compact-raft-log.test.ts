@@ -39,6 +39,7 @@ function clusterWith(n3: Replica) {
       purges.push({ leader: leader().name, bytes: String(filter).length });
       return { success: true };
     })
+    .fail("STREAM.LEADER.STEPDOWN.S", serverError(ApiErrorCode.noQuorumOrUnavailable), 2)
     .on("STREAM.LEADER.STEPDOWN.S", ({ placement }) => {
       if (placement) throw serverError(ApiErrorCode.invalidJson);
       term++;

@@ -1,5 +1,6 @@
 import { ignoring, RelightError } from "../../../errors.ts";
-import { gotNoAnswer } from "../../../jetstream/api-error.ts";
+import { gotNoAnswer, hasErrCode } from "../../../jetstream/api-error.ts";
+import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { isLeaderResponse } from "../../../jetstream/leader-response.ts";
@@ -14,8 +15,11 @@ import { nameList } from "../../../text/text.ts";
 const paddingBytes = 9 * 1024 * 1024;
 const maxEntryBytes = 256 * 1024;
 const concurrency = 4;
-/** A request that meets an election gets no response. */
 const duringElections = { timeoutMs: 2_000 };
+
+/** During an election nobody responds, or a follower reports that the group has no leader. */
+const isElection = (error: unknown): boolean =>
+  gotNoAnswer(error) || hasErrCode(ApiErrorCode.noQuorumOrUnavailable)(error);
 
 export interface PublishedStream {
   readonly stream: string;
@@ -45,7 +49,7 @@ export async function compactRaftLog(context: Context, api: JetStreamApi, publis
   const purge = (): Promise<unknown> => api.request(`STREAM.PURGE.${published.stream}`, { filter });
   await inParallel(Array.from({ length: Math.ceil(paddingBytes / entryBytes) }), concurrency, async () => {
     throwIfCancelled(context);
-    await retry(context, timings.twoElections, purge, gotNoAnswer);
+    await retry(context, timings.twoElections, purge, isElection);
   });
   await confirmReplicas(context, api, published);
 }
@@ -77,7 +81,7 @@ async function confirmReplicas(context: Context, api: JetStreamApi, published: P
     return waiting.length === 0;
   };
   const attempt = (): Promise<boolean> =>
-    confirmLeader().catch((error: unknown) => (gotNoAnswer(error) ? false : Promise.reject(error)));
+    confirmLeader().catch((error: unknown) => (isElection(error) ? false : Promise.reject(error)));
   if (await until(context, timings.leaderRotation, attempt)) return;
   const which = unconfirmed.length > 0 ? `the replicas on ${nameList(unconfirmed)}` : "the stream's leader";
   throw new RelightError("RESTORE_FAILED", `failed to restore "${stream}": ${which} did not confirm the messages`, {
