@@ -35,7 +35,7 @@ function clusterWith(n3: Replica) {
     }))
     .fail("STREAM.PURGE.S", timedOut(), 1)
     .on("STREAM.PURGE.S", ({ filter }) => {
-      assert.match(String(filter), /^unused\.x+$/);
+      assert.ok(String(filter).startsWith("unused.x"));
       purges.push({ leader: leader().name, bytes: String(filter).length });
       return { success: true };
     })

@@ -21,6 +21,8 @@ const duringElections = { timeoutMs: 2_000 };
 const isElection = (error: unknown): boolean =>
   gotNoAnswer(error) || hasErrCode(ApiErrorCode.noQuorumOrUnavailable)(error);
 
+const falseIfElection = (error: unknown): false | Promise<never> => (isElection(error) ? false : Promise.reject(error));
+
 export interface PublishedStream {
   readonly stream: string;
   readonly lastSequence: number;
@@ -52,6 +54,7 @@ export async function compactRaftLog(context: Context, api: JetStreamApi, publis
     await retry(context, timings.twoElections, purge, isElection);
   });
   await confirmReplicas(context, api, published);
+  await awaitFollowers(context, api, published.stream);
 }
 
 /**
@@ -80,14 +83,22 @@ async function confirmReplicas(context: Context, api: JetStreamApi, published: P
     if (next) await transferLeadership(api, stream, next.name);
     return waiting.length === 0;
   };
-  const attempt = (): Promise<boolean> =>
-    confirmLeader().catch((error: unknown) => (isElection(error) ? false : Promise.reject(error)));
-  if (await until(context, timings.leaderRotation, attempt)) return;
+  if (await until(context, timings.leaderRotation, () => confirmLeader().catch(falseIfElection))) return;
   const which = unconfirmed.length > 0 ? `the replicas on ${nameList(unconfirmed)}` : "the stream's leader";
   throw new RelightError("RESTORE_FAILED", `failed to restore "${stream}": ${which} did not confirm the messages`, {
     context: { stream },
     hint: "Check that all servers of the cluster are running, then rerun the command.",
   });
+}
+
+/** A follower that has not heard of the last leader yet would answer the restore's next request with an error. */
+async function awaitFollowers(context: Context, api: JetStreamApi, stream: string): Promise<void> {
+  const areFollowing = async (): Promise<boolean> => {
+    const info = await api.request<StreamInfo>(`STREAM.INFO.${stream}`, undefined, duringElections);
+    const replicas = info.cluster?.replicas ?? [];
+    return isLeaderResponse(info) && replicas.every(({ current, offline, active }) => current || offline || !active);
+  };
+  await until(context, timings.stepDown, () => areFollowing().catch(falseIfElection));
 }
 
 /** Servers before 2.11 refuse a preferred leader. They choose one at random, so the caller may need several rounds. */
