@@ -36,81 +36,64 @@ export async function applyLimits(stream: BetweenBackups): Promise<SequenceRange
 interface SubjectHistory {
   /** Sequences from the earlier backup. */
   readonly older: number[];
-  /** Added sequences, from the subject's last rollup on. */
+  /** Added sequences. Without a limit per subject, none are kept. */
   readonly newer: number[];
-  /** How many older messages still fit within the limit. Zero or less: none. */
-  room: number;
+  /** The sequence of the last added rollup, or 0. */
+  rolledUpAt: number;
 }
 
-/** Finds the messages that `max_msgs_per_subject` and rollups removed. */
+/**
+ * Finds the messages that `max_msgs_per_subject` and rollups removed. Without such a limit, it keeps only the subjects
+ * of rollups in memory.
+ */
 export async function overwritten({ config, live, added, gone, read }: BetweenBackups): Promise<SequenceRanges> {
   const maxPerSubject = limitOf(config.max_msgs_per_subject);
-  if (!Number.isFinite(maxPerSubject) && !config.allow_rollup_hdrs) return new SequenceRanges();
+  const hasLimit = Number.isFinite(maxPerSubject);
+  if (!hasLimit && !config.allow_rollup_hdrs) return new SequenceRanges();
   const subjects = new Map<string, SubjectHistory>();
   /** The sequence of the last rollup of the whole stream, or 0. */
   let allRolledUpAt = 0;
-  /** The added messages that a later rollup removed. */
-  const superseded: number[][] = [];
   // Clients roll up only the metadata of objects, so without a limit no chunk is overwritten.
-  const skipsChunks = bucketKind(config) === "objects" && !Number.isFinite(maxPerSubject);
-  const select = skipsChunks ? { subjects: [allObjectMetadata] } : undefined;
+  const select = bucketKind(config) === "objects" && !hasLimit ? { subjects: [allObjectMetadata] } : undefined;
   const takeAdded = (batch: EntryBatch): void => {
     for (let row = 0; row < batch.count; row++) {
-      const subject = subjectOf(batch, row);
       const rollup = config.allow_rollup_hdrs && rollupOf(batch, row);
-      if (rollup === "all") allRolledUpAt = batch.rows.sequence[row] as number;
-      const values = subjects.get(subject) ?? { room: maxPerSubject, older: [], newer: [] };
-      subjects.set(subject, values);
-      values.room = rollup ? 0 : values.room - 1;
-      if (rollup) superseded.push(values.newer.splice(0));
-      values.newer.push(batch.rows.sequence[row] as number);
+      if (!rollup && !hasLimit) continue;
+      const sequence = batch.rows.sequence[row] as number;
+      const history = subjects.getOrInsertComputed(subjectOf(batch, row), newSubjectHistory);
+      if (rollup) history.rolledUpAt = sequence;
+      if (rollup === "all") allRolledUpAt = sequence;
+      if (hasLimit) history.newer.push(sequence);
     }
   };
   await read(added, takeAdded, select);
-  // With a limit of 1, an added message evicts every older one, so the surviving messages need not be read and counted.
-  const candidates = maxPerSubject === 1 ? gone : live;
-  const takeOlder = (batch: EntryBatch): void => {
-    for (let row = 0; row < batch.count; row++) {
-      subjects.get(subjectOf(batch, row))?.older.push(batch.rows.sequence[row] as number);
-    }
-  };
-  await read(candidates.difference(added).above(allRolledUpAt), takeOlder, select);
-  const removed = [...subjects.values()].flatMap(({ room, older, newer }) => [
-    ...older.filter((sequence) => gone.has(sequence)).slice(0, Math.max(0, older.length - room)),
-    ...newer.slice(0, -maxPerSubject),
-  ]);
-  const all = [...removed, ...superseded.flat()].sort((a, b) => a - b);
-  return SequenceRanges.from(all.map((sequence) => [sequence, sequence])).union(gone.upTo(allRolledUpAt - 1));
-}
 
-/** Finds the messages that a later one among them rolls up. Unlike `overwritten`, it keeps only rollups in memory. */
-export async function rolledUp({
-  config,
-  live,
-  read,
-}: Pick<BetweenBackups, "config" | "live" | "read">): Promise<SequenceRanges> {
-  const removed = new SequenceRanges();
-  if (!config.allow_rollup_hdrs) return removed;
-  const select = bucketKind(config) === "objects" ? { subjects: [allObjectMetadata] } : undefined;
-  const lastRollupBySubject = new Map<string, number>();
-  let allRolledUpAt = 0;
-  const takeRollups = (batch: EntryBatch): void => {
-    for (let row = 0; row < batch.count; row++) {
-      const rollup = rollupOf(batch, row);
-      if (rollup === "all") allRolledUpAt = batch.rows.sequence[row] as number;
-      else if (rollup) lastRollupBySubject.set(subjectOf(batch, row), batch.rows.sequence[row] as number);
-    }
-  };
-  await read(live, takeRollups, select);
-  const takeEarlier = (batch: EntryBatch): void => {
+  const rolledUp = new SequenceRanges();
+  const takeCandidates = (batch: EntryBatch): void => {
     for (let row = 0; row < batch.count; row++) {
       const sequence = batch.rows.sequence[row] as number;
-      if (sequence < (lastRollupBySubject.get(subjectOf(batch, row)) ?? 0)) removed.append(sequence);
+      const history = subjects.get(subjectOf(batch, row));
+      if (!history) continue;
+      if (hasLimit) history.older.push(sequence);
+      else if (sequence < history.rolledUpAt || !added.has(sequence)) rolledUp.append(sequence);
     }
   };
-  if (lastRollupBySubject.size > 0) await read(live.above(allRolledUpAt), takeEarlier, select);
-  return removed.union(live.upTo(allRolledUpAt - 1));
+  // With a limit of 1, an added message evicts every older one, so the surviving messages need not be read and counted.
+  const candidates = hasLimit ? (maxPerSubject === 1 ? gone : live).difference(added) : gone.intersection(live);
+  if (subjects.size > 0) await read(candidates.above(allRolledUpAt), takeCandidates, select);
+  const evicted = [...subjects.values()].flatMap(({ older, newer, rolledUpAt }) => {
+    const room = rolledUpAt > 0 ? 0 : maxPerSubject - newer.length;
+    return [
+      ...older.filter((sequence) => gone.has(sequence)).slice(0, Math.max(0, older.length - room)),
+      ...newer.filter((sequence, index) => sequence < rolledUpAt || index < newer.length - maxPerSubject),
+    ];
+  });
+  return SequenceRanges.from(evicted.sort((a, b) => a - b).map((sequence) => [sequence, sequence]))
+    .union(rolledUp)
+    .union(gone.upTo(allRolledUpAt - 1));
 }
+
+const newSubjectHistory = (): SubjectHistory => ({ older: [], newer: [], rolledUpAt: 0 });
 
 /** Finds the messages that `max_bytes` removed. */
 async function overBytes({ config, live, gone, read, segments }: BetweenBackups): Promise<SequenceRanges> {

@@ -227,15 +227,16 @@ export class StreamReader {
     return { live: cut === undefined ? live : live.upTo(cut - 1), cut };
   }
 
-  /** Reads a record, without the values that were replaced while its backup ran. */
+  /** Reads a record, without the values and names that were replaced while its backup ran. */
   static async #readRecord(repository: Repository, entry: StreamState["entry"]): Promise<StreamRecord> {
     const record = await repository.readRecord(entry.record);
-    const { config, live, exactThrough } = record;
-    if (exactThrough === undefined) return record;
+    if (record.exactThrough === undefined && record.renamedAfter === undefined) return record;
+    const { config, live, exactThrough = live.last, renamedAfter = exactThrough } = record;
     // `live` is exact up to that sequence. Later messages may have replaced any value, so replay the limits for them.
     const reader = new StreamReader(repository, record, [{ ...record, place: entry.record }]);
     const withinLimits = await reader.#withinLimits({ config, live, added: live.above(exactThrough), gone: live });
-    return { ...record, live: await reader.#withoutFormerNames(withinLimits, exactThrough, live) };
+    const after = Math.min(exactThrough, renamedAfter);
+    return { ...record, live: await reader.#withoutFormerNames(withinLimits, after, live) };
   }
 
   /** Completes the renames of objects after a sequence. Only descriptions in `gone` can have been purged. */

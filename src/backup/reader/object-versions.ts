@@ -9,6 +9,8 @@ interface Version {
   readonly name: string;
   readonly subject: string;
   readonly sequence: number;
+  /** When it was stored; ms since 1970. */
+  readonly timeMs: number;
   readonly chunkSubject: string;
   readonly chunkCount: number;
   /** The chunks that arrived. */
@@ -52,12 +54,13 @@ export class ObjectVersions {
       const meta = objectDescription({
         payload: kernels.bytes.subarray(payloadOffset, payloadOffset + (rows.payloadLength[row] ?? 0)),
       });
-      this.#addVersion({ subject, sequence, chunkSubject: `${root}.${bucket}.C.${meta?.nuid}` }, meta);
+      const timeMs = Number((rows.timestamp[row] as bigint) / 1_000_000n);
+      this.#addVersion({ subject, sequence, timeMs, chunkSubject: `${root}.${bucket}.C.${meta?.nuid}` }, meta);
     }
   }
 
   #addVersion(
-    message: Pick<Version, "subject" | "sequence" | "chunkSubject">,
+    message: Pick<Version, "subject" | "sequence" | "timeMs" | "chunkSubject">,
     meta: ReturnType<typeof objectDescription>,
   ): void {
     const isDeletionOrLink = meta?.deleted || meta?.options?.link;
@@ -73,6 +76,17 @@ export class ObjectVersions {
     this.#chunks.set(subject, chunks);
     if (this.#chunks.size > maxRemembered) this.#chunks.delete(this.#chunks.keys().next().value as string);
     return chunks;
+  }
+
+  /** The sequence of the first description since a time that refers to earlier chunks, as that of a rename does. */
+  firstRedescription(sinceMs: number): number | undefined {
+    const described = new Set<string>();
+    for (const { sequence, timeMs, chunkSubject, chunkCount, chunks } of this.#versions) {
+      const hasEarlierChunks = described.has(chunkSubject) || chunks.length < chunkCount;
+      if (chunkCount > 0 && hasEarlierChunks && timeMs >= sinceMs) return sequence;
+      described.add(chunkSubject);
+    }
+    return undefined;
   }
 
   /** The names that were written or renamed after a sequence. */

@@ -30,7 +30,7 @@ export interface TrackingSink extends MessageSink {
  */
 export interface ReadStream<Sink extends TrackingSink = TrackingSink>
   extends ExactState,
-    Pick<StreamRecord, "through" | "exactThrough"> {
+    Pick<StreamRecord, "through" | "exactThrough" | "renamedAfter"> {
   readonly sink: Sink;
   /** What the result may lack, because the publishers were faster than the link. */
   readonly incomplete?: string | undefined;

@@ -68,7 +68,7 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
   const { account, stream, isSafety } = run;
   const { consumers, restores } = inspection;
   const { stored, history, keys, purges, merged } = reading;
-  const { info, takenAt, live, through, exactThrough, marks } = stored;
+  const { info, takenAt, live, through, exactThrough, renamedAfter, marks } = stored;
   const last = history?.isExpectedDeletion ? undefined : lastBackupOf(inspection);
   const isFirstBackup = inspection.lastEntry === undefined || history?.isExpectedDeletion === true;
   const continued = sameStreamBackup(last, reading.checked);
@@ -93,6 +93,7 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
     through,
     previous: isFirstBackup ? null : last && { created: last.record.created, through: last.record.through },
     exactThrough,
+    renamedAfter,
     marks,
     segments: merged.segments,
     pages: last?.record.pages,

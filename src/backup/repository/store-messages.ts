@@ -10,6 +10,7 @@ import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { snapshotDesyncsQueue } from "../../jetstream/snapshot-hazards.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { exactState, readExactly, refuseUndelivered, type SeenStream, undelivered } from "../reader/live-messages.ts";
+import { findOpenRenames } from "../reader/open-renames.ts";
 import { type ReadStream, readTrailingWrites } from "../reader/read-trailing-writes.ts";
 import { ContinuityCheck, compareEnd, continuationOf, fromTheStart, otherStream } from "./continue-stream.ts";
 import { readBySnapshot } from "./read-by-snapshot.ts";
@@ -140,11 +141,11 @@ export async function readIntoSegments(
   startState: SeenStream,
   request: ReadRequest,
 ): Promise<ReadStream<StreamSink>> {
-  if (!prefersSnapshot(context, startState.info, request.from)) {
-    const result = await unlessTooLarge(readBySequence(context, startState, request));
-    if (result) return result;
-  }
-  return await readFromSnapshot(context, startState, request);
+  const bySequence = prefersSnapshot(context, startState.info, request.from)
+    ? undefined
+    : await unlessTooLarge(readBySequence(context, startState, request));
+  const result = bySequence ?? (await readFromSnapshot(context, startState, request));
+  return { ...result, renamedAfter: await findOpenRenames(context, result) };
 }
 
 async function readFromSnapshot(

@@ -85,6 +85,8 @@ export interface StreamRecord {
    * messages. A reader removes the values that those replaced.
    */
   readonly exactThrough?: number | undefined;
+  /** Set if `live` may still list the old name of an object that was renamed after this sequence. */
+  readonly renamedAfter?: number | undefined;
   /** The next run recognises the stream by these last messages, because servers can reuse sequences after a crash. */
   readonly marks: readonly MessageMark[];
   /** Of a bucket. A mass deletion is measured against it. */

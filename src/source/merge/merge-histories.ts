@@ -102,10 +102,10 @@ export async function findMerge(older: History, newer: History, options: MergeOp
         returning: all.returning,
         returningBytes: bytesOf(older, lacking.count),
         timesAscend: !alignment.overlapsInTime && !older.stepsBack,
-        mayHaveRolledUp: older.isMerged === true,
+        isOfSeveralBackups: older.isMerged === true,
         staying,
         stayingBytes: bytesOf(newer, staying.count),
-        read: (only, take) => drain(readParts(partsOf(all, newer), take, { only, signal })),
+        read: (only, take, select) => drain(readParts(partsOf(all, newer), take, { only, select, signal })),
         firstSince: (time) => firstSince(older, time).then((first) => first && alignment.older.place(first.sequence)),
       })
     : { ...all, removed: [] };

@@ -49,7 +49,10 @@ export async function* readParts(given: readonly Part[], take: Take, options: Re
         for (let row = 0; row < batch.count; row++) sequence[row] = (sequence[row] as number) + part.shift;
       into(batch);
     };
-    return readOnly(part.source, part.sequences, moved, { signal, kernels: memory, onRead: count, isProbe });
+    // A repository can then skip segments. The other criteria may refer to the shifted sequences.
+    const bySubject = select.subjects && { select: { subjects: select.subjects } };
+    const reading = { ...bySubject, signal, kernels: memory, onRead: count, isProbe };
+    return readOnly(part.source, part.sequences, moved, reading);
   };
   const follows = ({ sequences, shift }: Part, at: number): boolean => {
     const before = parts[at - 1];

@@ -1,14 +1,16 @@
-import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { messagesOf } from "../../formats/message-batches.ts";
 import { messageTtl } from "../../formats/message-ttl.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { limitOf, storedBytes } from "../../jetstream/limit-of.ts";
-import { oldest, overwritten, rolledUp } from "../apply-limits.ts";
+import { allObjectMetadata } from "../../repository/snapshots/object-outline.ts";
+import { type BetweenBackups, oldest, overwritten } from "../apply-limits.ts";
+import { FormerNames } from "../former-names.ts";
 
 /** Messages of a backup that do not come back, because the stream would remove them at once. */
 export interface RemovedAgain {
-  /** `ttl`: their own time to live is over. `max_msgs_per_subject` includes rollups. */
+  /** `ttl`: their own time to live is over. `max_msgs_per_subject` includes rollups, and the old names of renamed objects. */
   readonly limit: "max_age" | "ttl" | "max_msgs_per_subject" | "max_msgs" | "max_bytes";
   readonly messages: number;
   readonly firstSequence: number;
@@ -26,14 +28,13 @@ export interface LimitsCase {
   /** The messages of the live stream. They all stay. */
   readonly staying: SequenceRanges;
   readonly stayingBytes: number;
-  /** Reads some of the messages, in ascending order. */
-  readonly read: (only: SequenceRanges, take: (batch: EntryBatch) => void) => Promise<void>;
+  readonly read: BetweenBackups["read"];
   /** The first returning message that was stored at or after a time, in nanoseconds since 1970. */
   readonly firstSince: (time: bigint) => Promise<number | undefined>;
   /** False if a later sequence can have an earlier time, as after the return of an old disk. */
   readonly timesAscend: boolean;
-  /** A rollup among the returning messages may remove earlier ones, because they come from several backups. */
-  readonly mayHaveRolledUp: boolean;
+  /** The returning messages come from several backups, so a rollup or a rename among them may replace earlier ones. */
+  readonly isOfSeveralBackups: boolean;
   /** The server's time; ms since 1970. */
   readonly now: number;
 }
@@ -119,9 +120,23 @@ async function expired({ config, returning, read, now }: LimitsCase): Promise<Se
 }
 
 async function overSubjectLimit(stream: LimitsCase): Promise<SequenceRanges> {
-  const { config, returning, read, mayHaveRolledUp } = stream;
-  const byReturning = mayHaveRolledUp ? await rolledUp({ config, live: returning, read }) : new SequenceRanges();
+  const { returning, isOfSeveralBackups } = stream;
+  const byReturning = isOfSeveralBackups ? await replacedByReturning(stream) : new SequenceRanges();
   return byReturning.union(await overwrittenByStaying({ ...stream, returning: returning.difference(byReturning) }));
+}
+
+/**
+ * Finds the returning messages that a later one has rolled up, and the old names of renamed objects. Those would share
+ * their chunks with the new names, so a client that deleted one name would destroy both.
+ */
+async function replacedByReturning({ config, returning, read }: LimitsCase): Promise<SequenceRanges> {
+  const onlyRollups = { ...config, max_msgs_per_subject: -1 };
+  const rolledUp = await overwritten({ config: onlyRollups, live: returning, added: returning, gone: returning, read });
+  // No purge reaches a mirror, so it has always had both names.
+  if (bucketKind(config) !== "objects" || config.mirror) return rolledUp;
+  const names = new FormerNames();
+  await read(returning.difference(rolledUp), names.add, { subjects: [allObjectMetadata] });
+  return rolledUp.union(names.renamedAfter(0));
 }
 
 async function overwrittenByStaying({ config, returning, staying, read }: LimitsCase): Promise<SequenceRanges> {

@@ -302,7 +302,7 @@ const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: 
 
 const limitTexts: Readonly<Record<string, string>> = {
   ttl: "the message TTL",
-  max_msgs_per_subject: "max_msgs_per_subject or a newer rollup",
+  max_msgs_per_subject: "max_msgs_per_subject, a newer rollup or an object's rename",
 };
 
 interface Remark {
