@@ -8,7 +8,7 @@ import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { joinSubjects } from "../../repository/snapshots/audit-event.ts";
-import type { Removal } from "../../repository/snapshots/finding.ts";
+import type { Removal, Uncompared } from "../../repository/snapshots/finding.ts";
 import { continuesIncident } from "../../repository/snapshots/loss-record.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import {
@@ -45,6 +45,7 @@ export interface Reading {
   readonly purges?: CheckedPurges | undefined;
   /** Those that no loss covers. */
   readonly removals?: readonly Removal[] | undefined;
+  readonly uncompared?: Uncompared | undefined;
   readonly positions?: Pick<StreamRecord, "former" | "narrowed"> | undefined;
   readonly merged: MergedSegments;
   /** Set if messages were taken from the backups that a restore used, instead of being read. */

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { BackupScene } from "../../../test/support/backup-scene.ts";
 import type { FakeStream, ReadableServer } from "../../../test/support/readable-server.ts";
+import { releaseStream } from "../../maintenance/release/release-stream.ts";
+import { streamNotices } from "../../repository/losses/open-findings.ts";
 
 function rollBack(stream: FakeStream, lastSequence: number): void {
   stream.messages.splice(lastSequence);
@@ -47,6 +49,34 @@ describe("after a backup that has become unreadable", () => {
         [scene.entry().beforeLosses ?? [], await scene.pins()],
         finding ? [[takenAt], [takenAt]] : [[], []],
       );
+    });
+  }
+
+  const uncomparable = {
+    "a queue": { retention: "workqueue" },
+    "a stream with a limit per subject": { max_msgs_per_subject: 100 },
+    "a stream with TTLs": { allow_msg_ttl: true },
+  } as const;
+  for (const [name, config] of Object.entries(uncomparable)) {
+    it(`${name} that lacks some of its messages has a warning until it is released`, async () => {
+      using scene = await BackupScene.start({ S: config, INTACT: config });
+      for (const stream of ["S", "INTACT"]) scene.server.publish(stream, 30);
+      await scene.backUp();
+      await scene.corruptPack(scene.entry().record.pack);
+      scene.server.stream("S").messages.splice(10, 20);
+      const warned = (): string[] =>
+        ["S", "INTACT"].flatMap((stream) =>
+          streamNotices(scene.entry(stream), scene.entry(stream).findings ?? [])
+            .filter(({ kind, severity }) => kind === "uncompared" && severity === "warning")
+            .map(({ text }) => text),
+        );
+      for (let run = 0; run < 2; run++) {
+        assert.deepEqual(await scene.backUp(), []);
+        assert.match(String(warned()), /^APP\/S could not be checked for data loss, because [^,]*$/);
+      }
+      await releaseStream(scene.repository, "S", { tool: "test" });
+      await scene.backUp();
+      assert.deepEqual(warned(), []);
     });
   }
 });

@@ -1,8 +1,10 @@
 // If a stream's last backup is unreadable, the run compares the stream with an earlier one. That cannot show a loss of
-// only the messages in between. The unreadable backup's snapshot entry still has two counters, which can.
+// only the messages in between. The unreadable backup's snapshot entry still has two counters, which can prove a
+// loss, or that nothing is gone. Where they prove neither, the backup records that the comparison is missing.
 
 import { limitOf, overwritesMessages } from "../../jetstream/limit-of.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
+import type { Uncompared } from "../../repository/snapshots/finding.ts";
 import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { countText } from "../../text/text.ts";
@@ -25,8 +27,8 @@ interface Backups {
 }
 
 /** Whether the unreadable backup has messages that the earlier one lacks. Pure. */
-const hasOwnMessages = ({ unreadable, earlier }: Backups): boolean =>
-  wasPresent(unreadable) && unreadable.messages > 0 && unreadable.lastSequence > earlier.through;
+const hasOwnMessages = ({ unreadable, earlier }: ComparedBackups): boolean =>
+  wasPresent(unreadable) && unreadable.messages > 0 && unreadable.lastSequence > (earlier?.through ?? 0);
 
 /**
  * Adds such a loss to a history without one. It pins the unreadable backup, because another repository may have it
@@ -40,7 +42,9 @@ export async function withLossAfterUnreadable(
 ): Promise<History> {
   if (history.pinned || history.isExpectedDeletion || !hasOwnMessages(backups)) return history;
   const isPurgeExpected = streamMatcher(context.expectPurges)(backups.earlier);
-  const loss = (await findRollback(context, backups, stream)) ?? (!isPurgeExpected && findRemoval(backups, stream));
+  // Only the record could tell a memory stream's loss from a restart.
+  const rollback = stream.info.config.storage === "memory" ? undefined : await findRollback(context, backups, stream);
+  const loss = rollback ?? (!isPurgeExpected && findRemoval(backups, stream));
   if (!loss) return history;
   const { record, packs, takenAt } = backups.unreadable;
   return {
@@ -52,13 +56,34 @@ export async function withLossAfterUnreadable(
   };
 }
 
+/** `earlier`: undefined if no record of the stream can be read. */
+type ComparedBackups = Pick<Backups, "unreadable"> & { readonly earlier: StreamRecord | undefined };
+
+/**
+ * For a stream in which the run has found no loss. Undefined if it provably has all messages that only the unreadable
+ * backup had. Throws what reading the stream throws.
+ */
+export async function findUncompared(
+  context: StoreContext,
+  backups: ComparedBackups,
+  stream: CurrentStream,
+): Promise<Uncompared | undefined> {
+  const { unreadable } = backups;
+  if (!hasOwnMessages(backups) || streamMatcher(context.expectPurges)(unreadable)) return undefined;
+  const { lastSequence, messages, takenAt } = unreadable;
+  const comparedThrough = backups.earlier?.through ?? 0;
+  const hasAllSequences =
+    stream.live.countUpTo(lastSequence) >= messages ||
+    countBetween(stream.live, comparedThrough + 1, lastSequence) === lastSequence - comparedThrough;
+  const isIntact = hasAllSequences && !(await findRollback(context, backups, stream));
+  return isIntact ? undefined : { kind: "uncompared", backupAt: takenAt, seenAt: context.started };
+}
+
 async function findRollback(
   context: StoreContext,
-  { unreadable, earlier }: Backups,
+  { unreadable, earlier }: ComparedBackups,
   { info, live }: CurrentStream,
 ): Promise<Loss | undefined> {
-  // Only the record could tell a memory stream's loss from a restart.
-  if (info.config.storage === "memory") return undefined;
   const loss = {
     code: "went-back",
     text: "the stream was rolled back since its last backup, which cannot be read",
@@ -66,7 +91,7 @@ async function findRollback(
   if (info.state.last_seq < unreadable.lastSequence) return loss;
 
   const sequence = live.upTo(unreadable.lastSequence).last;
-  if (sequence <= earlier.through) return undefined;
+  if (sequence <= (earlier?.through ?? 0)) return undefined;
   let publishedMs = 0;
   await readFromSequence(context.session, endingAt(info, sequence), sequence, {
     signal: context.signal,
@@ -79,7 +104,7 @@ async function findRollback(
   });
   // A backup can store messages until its run ends. The server dates them by its own clock.
   const endedAt = newestTime([unreadable.takenAt, ...context.run.predecessors.snapshots.map((run) => run.finished)]);
-  const serverLeadMs = Date.parse(earlier.serverTime ?? earlier.takenAt) - Date.parse(earlier.takenAt);
+  const serverLeadMs = earlier?.serverTime ? Date.parse(earlier.serverTime) - Date.parse(earlier.takenAt) : 0;
   return publishedMs > Date.parse(endedAt) + Math.max(0, serverLeadMs) + clockMarginMs ? loss : undefined;
 }
 

@@ -15,7 +15,7 @@ import { LossesInLog } from "../loss/losses-in-log.ts";
 import { type FoundRemovals, readRemovals } from "../loss/read-removals.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
 import type { CheckedBackup } from "./check-backup.ts";
-import { sequenceOfConsumers } from "./decide-backup.ts";
+import { type Reading, sequenceOfConsumers } from "./decide-backup.ts";
 import { lastBackupOf, type StreamInspection, sameStreamBackup } from "./decide-reading.ts";
 import { hasBackupWith } from "./remaining-backups.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -67,14 +67,13 @@ export async function findRemovals(
 }
 
 /**
- * `record`: the stream's record in the new entry. `found`: this run's removals that no loss covers. Throws the store's
- * errors.
+ * `record`: the stream's record in the new entry. Throws the store's errors.
  */
 export async function decideFindings(
   context: StoreContext,
-  { lastEntry, restores }: Pick<StreamInspection, "lastEntry" | "restores">,
+  { lastEntry, unreadable, restores }: Pick<StreamInspection, "lastEntry" | "unreadable" | "restores">,
   record: StreamRecord,
-  found: readonly Removal[] = [],
+  { removals: found = [], uncompared }: Pick<Reading, "removals" | "uncompared"> = {},
 ): Promise<StreamEntry["findings"]> {
   const isFirstBackup = !lastEntry || record.previous === null;
   const earlier = isFirstBackup ? [] : (lastEntry.findings ?? []);
@@ -91,7 +90,10 @@ export async function decideFindings(
     { ...record, takenAt: context.started, findings: lostPositions(record, earlier, context.started) },
     [],
   );
-  const findings = [...removals, ...positions, ...stillOpen(await readRestarts(context, record, earlier))];
+  // No later run can make up for a missed comparison, so it also carries over from an unreadable backup.
+  const missed = uncompared ?? (unreadable ?? lastEntry)?.findings?.find(({ kind }) => kind === "uncompared");
+  const others = [...(await readRestarts(context, record, earlier)), ...(missed ? [missed] : [])];
+  const findings = [...removals, ...positions, ...stillOpen(others)];
   return findings.length > 0 ? findings : undefined;
 }
 

@@ -6,6 +6,7 @@ import { isHeld as isHeldConsumer } from "../../jetstream/held-consumer.ts";
 import { findStreamServer } from "../../jetstream/stream-server.ts";
 import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
+import { onlyPublishes } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
 import { isLoss, needsUndo, packsOf, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
@@ -35,7 +36,7 @@ import { sizeDisagrees } from "./disagreement.ts";
 import { expiredHistories } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
 import type { Baseline } from "./followed-losses.ts";
-import { withLossAfterUnreadable } from "./loss-after-unreadable.ts";
+import { findUncompared, withLossAfterUnreadable } from "./loss-after-unreadable.ts";
 import { mergeSegments } from "./merge-segments.ts";
 import { missedRanges } from "./missed-messages.ts";
 import { fitsStream, type Positions, readPositions, validatePositions } from "./read-positions.ts";
@@ -107,7 +108,7 @@ export async function storeStream(
   const addedBytes = storedBytesOf(reading.stored.segments.filter(isFromThisRun));
   const { record, packs } = await storeRecord(context.run, backup.record, addedBytes);
   const missed = await missedRanges(context, inspection, { ...backup, reading, followed: baseline?.followed });
-  const recorded = await decideFindings(context, inspection, backup.record, reading.removals);
+  const recorded = await decideFindings(context, inspection, backup.record, reading);
   const entry = { ...backup.entry, record, packs, ...(missed && { missed }), ...(recorded && { findings: recorded }) };
   // A restore or an expected deletion may have closed that loss already.
   const keyLosses =
@@ -233,6 +234,13 @@ async function readChanges(
     history = decideWithoutRecord(inspection.lastEntry, stored.info);
   }
 
+  const unreadable = last ? inspection.unreadable : inspection.lastEntry;
+  const isExplained = history?.pinned || history?.isExpectedDeletion || !inspection.restores.every(onlyPublishes);
+  const uncompared =
+    unreadable && !isExplained
+      ? await findUncompared(context, { unreadable, earlier: last?.record }, stored)
+      : undefined;
+
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, last?.record);
   const positions = await readLostPositions(
@@ -240,7 +248,7 @@ async function readChanges(
     stored.info,
     ...consumerStates(inspection, { stored, checked, history }),
   );
-  return { stored, how, checked, keys, history, purges, removals, positions, merged, compared };
+  return { stored, how, checked, keys, history, purges, removals, uncompared, positions, merged, compared };
 }
 
 interface StoredChanges {

@@ -184,7 +184,7 @@ function printReleasedSnapshots(
 }
 
 function printReleasedStream(plan: ReleasePlan, dryRun: boolean): void {
-  const { entry, kept, isGone, consumers, backlogs = [], removed } = plan;
+  const { entry, kept, isGone, consumers, backlogs = [], removed, isUncompared } = plan;
   const { account, stream } = entry;
   const who = consumers && formatConsumerNames(consumers.map((name) => ({ name })));
   if (who)
@@ -192,12 +192,13 @@ function printReleasedStream(plan: ReleasePlan, dryRun: boolean): void {
   for (const { consumer } of backlogs)
     printText(`${dryRun ? "Would clear" : "Cleared"} the warning about messages that consumer "${consumer}" missed.\n`);
   if (removed) printText(`${dryRun ? "Would accept" : "Accepted"} the removal of ${countText(removed, "message")}.\n`);
+  if (isUncompared) printText(`${dryRun ? "Would clear" : "Cleared"} the warning about the missed check for data loss.\n`);
   if (backlogs.length > 0 || removed)
     printText(
       "The warning returns if more messages are missed. To turn it off, list the stream under expect_purges.\n",
     );
   if (kept.length === 0) {
-    if (!who && !removed && backlogs.length === 0)
+    if (!who && !removed && !isUncompared && backlogs.length === 0)
       printText(`Nothing to release: ${stream} has no backups retained after a data loss.\n`);
     return;
   }

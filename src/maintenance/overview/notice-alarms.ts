@@ -33,7 +33,7 @@ export function openNotices(facts: RepositoryFacts, overview: RepositoryOverview
     });
 }
 
-/** One warning for the removals of a stream, and one for each consumer that has skipped messages. Pure. */
+/** One warning for the removals of a stream, one if those are unknown, and one for each consumer that has skipped messages. Pure. */
 export function noticeAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly DraftAlarm[] {
   const warnings = openNotices(facts, overview).filter(({ severity }) => severity === "warning");
   return warnings.map((notice): DraftAlarm => {
@@ -46,6 +46,10 @@ export function noticeAlarms(facts: RepositoryFacts, overview: RepositoryOvervie
       const hint = hintWith`Deliver the messages with \`${recover}\`.${dismissal}`;
       const id = `skipped-messages ${keyOf(notice)} ${consumer}`;
       return { id, kind: "skipped-messages", subject: consumer, hint, ...common };
+    }
+    if (notice.kind === "uncompared") {
+      const hint = hintWith`Check with the stream's applications whether messages are missing. Another repository may have that backup intact.${hasLoss ? "" : hintWith` Then run \`${accept}\`.`}`;
+      return { id: `removed-messages ${keyOf(notice)} uncompared`, kind: "removed-messages", hint, ...common };
     }
     const order = hasLoss ? "After the stream's data loss is resolved, restore" : "Restore";
     const remedy = notice.isUnrecoverable

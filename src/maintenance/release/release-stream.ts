@@ -40,6 +40,8 @@ export interface ReleasePlan {
   readonly backlogs?: readonly ExpiredBacklog[] | undefined;
   /** Set if a warning or a note about removed messages is cleared: how many. */
   readonly removed?: number | undefined;
+  /** Set if the warning is cleared that the stream could not be compared with an unreadable backup. */
+  readonly isUncompared?: true | undefined;
 }
 
 /** `wanted`: "ORDERS" or "APP/ORDERS". Throws STREAM_NOT_FOUND, and USAGE if several accounts have it. */
@@ -124,8 +126,10 @@ async function planOf(
   const damaged = (takenAt: string) => ({ takenAt, messages: 0, reason: "the backup is damaged and cannot be read" });
   const record = await repository.readRecord(entry.record).catch(unlessDamaged);
   const removed = streamNotices(entry, findings).find(({ kind }) => kind === "removal")?.messages;
+  const isUncompared = findings.some(({ kind }) => kind === "uncompared");
+  const cleared = { ...(removed && { removed }), ...(isUncompared && { isUncompared }) };
   if (!record)
-    return { entry, isGone, ...(removed && { removed }), kept: [...kept, ...(entry.beforeLosses ?? []).map(damaged)] };
+    return { entry, isGone, ...cleared, kept: [...kept, ...(entry.beforeLosses ?? []).map(damaged)] };
   for (const { record: place, takenAt, reason } of record.before) {
     const earlier = await repository.readRecord(place).catch(unlessDamaged);
     kept.push(earlier ? { takenAt: earlier.takenAt, messages: earlier.live.count, reason } : damaged(takenAt));
@@ -136,7 +140,7 @@ async function planOf(
     isGone,
     kept,
     ...(backlogs.length > 0 && { backlogs }),
-    ...(removed && { removed }),
+    ...cleared,
     ...(consumers.length > 0 && { consumers: [...new Set(consumers)] }),
   };
 }
@@ -181,8 +185,8 @@ async function release(
   check?.(plans);
   const entries = new Map(run.known);
   let isChanged = false;
-  await inParallel(plans, concurrency, async ({ entry, isGone, kept, consumers, backlogs, removed }) => {
-    if (kept.length === 0 && !consumers && !backlogs && !removed) return;
+  await inParallel(plans, concurrency, async ({ entry, isGone, kept, consumers, backlogs, removed, isUncompared }) => {
+    if (kept.length === 0 && !consumers && !backlogs && !removed && !isUncompared) return;
     const { account, stream, takenAt } = entry;
     operation.begin({ streams: [{ account, stream, text: isGone ? "last backup released" : "data loss accepted" }] });
     const until = isGone || kept[0]?.takenAt === takenAt ? takenAt : entry.beforeLosses?.[0];

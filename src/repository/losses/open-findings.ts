@@ -39,6 +39,8 @@ function ends(restore: RestoreRecord, finding: Finding): boolean {
       return movedConsumers.includes(finding.consumer) || action === "create" || action === "replace" || !!renumbered;
     case "restart":
       return undoesRestart(restore, { takenAt: finding.backupAt, pinnedAt: finding.seenAt });
+    case "uncompared":
+      return action === "replace";
     case "removal": {
       if (action === "replace" || removals.includes(finding.backupAt)) return true;
       if (finding.lowered && !isNeeded(finding)) return endsLowering(restore, finding);
@@ -72,7 +74,7 @@ export interface StreamNotice extends Pick<StreamEntry, "account" | "stream"> {
   readonly consumer?: string | undefined;
   /** How many messages were removed or skipped. */
   readonly messages?: number | undefined;
-  /** No backup has any of those messages. */
+  /** No readable backup has any of those messages. */
   readonly isUnrecoverable?: true | undefined;
   /** It begins with the stream or the consumer, and has no full stop. */
   readonly text: string;
@@ -80,7 +82,7 @@ export interface StreamNotice extends Pick<StreamEntry, "account" | "stream"> {
   readonly since: string;
 }
 
-/** One notice for all removals of a stream, one for each consumer, and one for its restarts. Pure. */
+/** One notice for all removals of a stream, one for each consumer, one for its restarts, and one for its missed comparisons. Pure. */
 export function streamNotices(
   { account, stream }: Pick<StreamEntry, "account" | "stream">,
   findings: readonly Finding[],
@@ -88,6 +90,7 @@ export function streamNotices(
   const name = `${account}/${stream}`;
   const removals = findings.filter((finding) => finding.kind === "removal");
   const restart = findings.find((finding) => finding.kind === "restart");
+  const uncompared = findings.find((finding) => finding.kind === "uncompared");
   const notices = [
     removals.length > 0 && describeRemovals(name, removals),
     ...findings.filter((finding) => finding.kind === "consumer").map((lost) => describePosition(name, lost)),
@@ -96,6 +99,13 @@ export function streamNotices(
       severity: "note" as const,
       text: `${name} (memory storage) was emptied by a server restart`,
       since: restart.seenAt ?? restart.backupAt,
+    },
+    uncompared && {
+      kind: "uncompared" as const,
+      severity: "warning" as const,
+      isUnrecoverable: true as const,
+      text: `${name} could not be checked for data loss, because its backup at ${timeText(uncompared.backupAt)} cannot be read`,
+      since: uncompared.seenAt,
     },
   ];
   return notices.flatMap((notice) => (notice ? { account, stream, ...notice } : []));

@@ -2,7 +2,7 @@
 // the stream's record. It protects no backup from retention. Times are RFC 3339.
 import type { Limits } from "../../jetstream/limit-of.ts";
 
-export type Finding = Removal | LostPosition | Restart;
+export type Finding = Removal | LostPosition | Restart | Uncompared;
 
 export interface LoweredLimits {
   /** The time of the last backup with the old limits; RFC 3339. */
@@ -56,6 +56,14 @@ export interface LostPosition {
   readonly skipped?: number | undefined;
   /** The start of the run that first counted some. A deleted consumer skips nothing until it is recreated. */
   readonly skippedAt?: string | undefined;
+}
+
+/** The stream lacks messages that an unreadable backup may have had. Whether they were removed on purpose is unknown. */
+export interface Uncompared {
+  readonly kind: "uncompared";
+  /** The unreadable backup. */
+  readonly backupAt: string;
+  readonly seenAt: string;
 }
 
 /** A restart has emptied a memory stream. It repeats the times of the record's pin. */

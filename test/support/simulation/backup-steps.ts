@@ -282,7 +282,7 @@ function judgeStream(
   const isThis = ({ account, stream }: Pick<Alarm, "account" | "stream">): boolean =>
     installation.keyOf(account, stream) === key;
   // A warning must not stand in for the report of a loss.
-  const warningNotes = ["consumer missed messages", "consumer skipped messages", "messages removed"];
+  const warningNotes = ["consumer missed messages", "consumer skipped messages", "messages may be missing"];
   const isNamed =
     status.alarms.some((alarm) => isThis(alarm) && !isBacklogWarning(alarm) && !isFindingWarning(alarm)) ||
     status.streams.some((row) => isThis(row) && row.state !== "safe" && !warningNotes.includes(row.note ?? ""));

@@ -63,7 +63,7 @@ async function readRelease(repository: Repository, { incident, account, stream =
 
 /** It leaves out the counts that ordinary traffic changes, because the digest covers every word. */
 function describeLosses(
-  { entry, isGone, kept, consumers = [], backlogs = [], removed }: ReleasePlan,
+  { entry, isGone, kept, consumers = [], backlogs = [], removed, isUncompared }: ReleasePlan,
   status: LossStatus,
 ): readonly ReleasedLoss[] {
   const stream = keyOf(entry);
@@ -71,6 +71,7 @@ function describeLosses(
     ...consumers.map((name) => `consumer "${name}" lost its position`),
     ...backlogs.map(({ consumer }) => `a limit removed messages before consumer "${consumer}" received them`),
     ...(removed ? [`${countText(removed, "message")} removed without an alarm`] : []),
+    ...(isUncompared ? ["an unreadable backup prevented a check for data loss"] : []),
   ];
   return [
     ...kept.map(({ takenAt, messages, reason }, index) => {

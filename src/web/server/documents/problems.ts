@@ -44,7 +44,7 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
   history: (who) => `Data loss in ${who}.`,
   consumer: (who) => `A consumer of ${who} is skipping messages.`,
   "expired-backlog": (who) => `A consumer of ${who} missed messages that a limit removed.`,
-  "removed-messages": (who) => `Messages were removed from ${who}.`,
+  "removed-messages": (who) => `Messages may be missing from ${who}.`,
   "skipped-messages": (who, has) => `${has === "has" ? "A consumer" : "Consumers"} of ${who} may have missed messages.`,
   site: () => "Cannot determine which site the servers belong to.",
   unencrypted: () => "Backups are stored unencrypted.",

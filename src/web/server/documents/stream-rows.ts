@@ -29,7 +29,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   unencrypted: { state: "wrong", note: "" },
   "no-locks": { state: "wrong", note: "" },
   "set-aside": { state: "late", note: "messages set aside" },
-  "removed-messages": { state: "late", note: "messages removed" },
+  "removed-messages": { state: "late", note: "messages may be missing" },
   "skipped-messages": { state: "late", note: "consumer skipped messages" },
   "expired-backlog": { state: "late", note: "consumer missed messages" },
   "not-followed": { state: "late", note: "continuous backup stalled" },
