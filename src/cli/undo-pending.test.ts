@@ -1,8 +1,8 @@
 import { after, before, describe, it } from "node:test";
 import type { ConsumerStage } from "../../test/support/consumer-stories.ts";
-import { pendingStories, restoreLateStarter } from "../../test/support/pending-stories.ts";
+import { pendingStories, restoreLateStarter, restoreWidenedStarter } from "../../test/support/pending-stories.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
-import { isLong } from "../../test/support/tested-versions.ts";
+import { isLong, widens } from "../../test/support/tested-versions.ts";
 
 describe("a consumer with a pending message on 2.12", () => {
   let story: RepositoryStory;
@@ -20,4 +20,7 @@ describe("a consumer with a pending message on 2.12", () => {
     it(`CU-08: ${name}`, () => play(stage));
 
   it("CU-09: a restore does not go back before the start of a consumer", () => restoreLateStarter(stage));
+
+  it("CU-09: a restore skips no first message after an unseen change of the filter", widens, () =>
+    restoreWidenedStarter(stage));
 });

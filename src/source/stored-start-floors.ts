@@ -11,13 +11,14 @@ import type { StreamReader } from "./stream-reader.ts";
 
 /**
  * The consumers of a record, with each unset ack floor replaced by the consumer's start. It reads messages only for a
- * filtered consumer without an exact state.
+ * consumer without an exact state.
  */
 export async function consumersWithStartFloors(reader: StreamReader): Promise<readonly StoredConsumer[]> {
   const { consumers, live } = reader.record;
   return await withStartFloors(consumers.map(withExactFloor), {
     sequences: live,
     select: (among, subjects) => selectStored(reader, among, subjects),
+    lastBefore: (time) => findLastBefore(reader, time),
   });
 }
 
@@ -31,6 +32,17 @@ function withExactFloor(consumer: StoredConsumer): StoredConsumer {
   if (consumer.exactState === undefined) return corrected;
   const encoded = encodeConsumerState({ ...state, ackFloor: { ...state.ackFloor, stream: floor } });
   return { ...corrected, exactState: Buffer.from(encoded).toString("base64") };
+}
+
+async function findLastBefore(reader: StreamReader, time: bigint): Promise<number> {
+  try {
+    const { live } = reader;
+    const later = live.difference(await reader.sequencesUntil(time - 1n));
+    return later.count > 0 ? later.first - 1 : live.last;
+  } catch (error) {
+    if (!isRelightError(error)) throw error;
+    return 0;
+  }
 }
 
 async function selectStored(

@@ -379,13 +379,13 @@ export class StreamReader {
     return moved?.[0]?.pack === first.pack ? undefined : moved;
   }
 
-  /**
-   * The sequences of the messages. Times ascend, so only the segments from that moment on are read. Throws what reading
-   * the repository throws.
-   */
+  /** The sequences of the messages. Throws what reading the repository throws. */
   async sequences(): Promise<SequenceRanges> {
-    const timeNs = this.#untilNs;
-    if (timeNs === undefined) return this.live;
+    return this.#untilNs === undefined ? this.live : await this.sequencesUntil(this.#untilNs);
+  }
+
+  /** Those of `live` that were stored by a time. Times ascend, so only the segments around it are read. */
+  async sequencesUntil(timeNs: bigint): Promise<SequenceRanges> {
     const { config, state } = this.record;
     const lastTimeNs = parseRfc3339(state.last_ts) ?? 0n;
     const knownEarlier = lastTimeNs > 0n && lastTimeNs <= timeNs ? state.last_seq : 0;

@@ -85,3 +85,19 @@ export async function restoreLateStarter(stage: ConsumerStage): Promise<void> {
   await scene.relight(0, "restore", "latest", "MEMORY");
   assert.deepEqual(await scene.consumeAll("ship", 3), ["m31", "m33", "m35"]);
 }
+
+/** No backup sees the narrow filter, and a memory stream has no exact state. */
+export async function restoreWidenedStarter(stage: ConsumerStage): Promise<void> {
+  const scene = await ConsumerScene.open("WIDENED", stage, {}, { storage: "memory" });
+  await scene.delete("ship");
+  const settings = { ...patient, deliver_policy: "new" };
+  await scene.apply("ship", { ...settings, filter_subject: "WIDENED.a" });
+  await scene.send(6);
+  await leavePending(scene);
+  await scene.consume("ship", 2);
+  await scene.apply("ship", { ...settings, filter_subject: "WIDENED.*" });
+  await scene.backUp();
+  await scene.session.api.deleteStream("WIDENED");
+  await scene.relight(0, "restore", "latest", "WIDENED");
+  assert.deepEqual(await scene.consumeAll("ship", 6), scene.sent.slice(30));
+}

@@ -12,6 +12,8 @@ import { ArchiveCheck, type RunningCheck } from "../../archive/check/archive-che
 import { RelightError } from "../../errors.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
 import type { Description } from "../../formats/natsarc/encode-natsarc.ts";
+import { ignoring } from "../../errors.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { unreadStream, withStartFloors } from "../../jetstream/ack-floor.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { CaptureSink } from "../../jetstream/capture/capture-sink.ts";
@@ -59,7 +61,8 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
     const info = await api.streamInfo(stream);
     const began = currentDate(options);
     const { state } = info;
-    const consumerInfos = await withStartFloors(options.consumerInfos, unreadStream(state));
+    const readTimeMs = async (seq: number) => (await findMessage(api, info, { seq }).catch(ignoring()))?.timeMs;
+    const consumerInfos = await withStartFloors(options.consumerInfos, unreadStream(state, readTimeMs));
     const consumers = capturedConsumers(consumerInfos, state.last_seq);
     await using file = await SpoolFile.create(partial, { isTemporary: options.readMeanwhile !== undefined });
     const writer = new CaptureWriter(file, [longestState(state, consumers.length), ...consumers]);

@@ -53,6 +53,7 @@ describe("a carried consumer state", () => {
     const [restored] = await withStartFloors([withCarriedState(unset(">", pair(6, 24)), widened)], {
       sequences: SequenceRanges.from([[1, 30]]),
       select: async (among) => among.intersection(narrow),
+      lastBefore: async () => 15,
     });
     assert.equal(restored?.ack_floor.stream_seq, 9);
   });

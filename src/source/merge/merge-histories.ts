@@ -251,6 +251,10 @@ export async function selected(
 export const searchedStream = (history: History, signal?: AbortSignal): SearchedStream => ({
   sequences: history.sequences,
   select: (among, subjects) => selected(history, among, { subjects }, signal),
+  lastBefore: async (time) => {
+    const first = await firstSince(history, time);
+    return first ? first.sequence - 1 : history.sequences.last;
+  },
 });
 
 const laterBound = (a: bigint | undefined, b: bigint | undefined): bigint | undefined => {

@@ -236,11 +236,12 @@ async function readFormerTenure(
 }
 
 /** The ack floor of a former consumer, or its start if the server had not set the floor yet. */
-async function findFloor({ position, aboveFloor, config }: FormerConsumer, context: MoveContext): Promise<number> {
+async function findFloor(consumer: FormerConsumer, context: MoveContext): Promise<number> {
+  const { position, aboveFloor } = consumer;
   if (!aboveFloor?.isFloorUnset) return position;
   const firstPending = aboveFloor.exact?.pending[0]?.[0];
   if (firstPending !== undefined) return firstPending - 1;
-  return await findStartFloor(config, aboveFloor, searchedStream(context.stream, context.signal));
+  return await findStartFloor(consumer, aboveFloor, searchedStream(context.stream, context.signal));
 }
 
 /** Only sequences above `sequenceBeforeStart` and up to `lastBackedUpSequence` count. */
