@@ -22,5 +22,6 @@ describe("a consumer with a pending message on 2.12", () => {
   it("CU-09: a restore does not go back before the start of a consumer", () => restoreLateStarter(stage));
 
   it("CU-09: a restore skips no first message after an unseen change of the filter", widens, () =>
-    restoreWidenedStarter(stage));
+    restoreWidenedStarter(stage),
+  );
 });

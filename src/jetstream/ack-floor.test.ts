@@ -13,7 +13,12 @@ const timeAfter = (sequence: number): string => new Date(sequence * 1_000 + 500)
 const contiguous = unreadStream({ first_seq: 1, last_seq: 30, messages: 30 }, readTimeMs);
 
 /** The floor of a consumer that reports floor 0, and sequence 24 as its last delivery. */
-async function findFloor(config: ConsumerConfig, deliveries: number, stream: SearchedStream, createdAfter = 20): Promise<unknown> {
+async function findFloor(
+  config: ConsumerConfig,
+  deliveries: number,
+  stream: SearchedStream,
+  createdAfter = 20,
+): Promise<unknown> {
   const consumer = {
     config: { deliver_policy: "new", ...config },
     created: timeAfter(createdAfter),

@@ -126,7 +126,7 @@ export function unreadStream(
     select: async () => new SequenceRanges(),
     lastBefore: async (time) => {
       let earlier = Math.max(0, state.first_seq - 1);
-      for (let later = state.last_seq + 1; later - earlier > 1; ) {
+      for (let later = state.last_seq + 1; later - earlier > 1;) {
         const middle = Math.floor((earlier + later) / 2);
         const timeMs = (await readTimeMs(middle)) ?? Number.POSITIVE_INFINITY;
         if (timeMs < Number(time / 1_000_000n)) earlier = middle;

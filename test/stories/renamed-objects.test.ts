@@ -28,7 +28,8 @@ it("KY-16: a backup that begins between the two steps of a rename restores only 
   await store.put("large", "x".repeat(100_000), { chunkBytes: 50_000 });
   await stage.expect(0, "backup");
   await store.describe({ ...((await store.description("old")) ?? assert.fail()), name: "new" });
-  const secondStep = (): void => stage.nc.publish("$JS.API.STREAM.PURGE.OBJ_f", `{"filter":"$O.f.M.${btoa("old")}"}`, { reply: "unread" });
+  const secondStep = (): void =>
+    stage.nc.publish("$JS.API.STREAM.PURGE.OBJ_f", `{"filter":"$O.f.M.${btoa("old")}"}`, { reply: "unread" });
   stage.nc.subscribe("$JS.API.CONSUMER.CREATE.OBJ_f", { max: 1, callback: secondStep });
   await stage.nc.flush();
   await stage.expect(0, "backup");

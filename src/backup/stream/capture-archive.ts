@@ -9,16 +9,15 @@ import {
   withoutServersMetadata,
 } from "../../archive/captured-state.ts";
 import { ArchiveCheck, type RunningCheck } from "../../archive/check/archive-check.ts";
-import { RelightError } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
 import type { Description } from "../../formats/natsarc/encode-natsarc.ts";
-import { ignoring } from "../../errors.ts";
-import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { unreadStream, withStartFloors } from "../../jetstream/ack-floor.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { CaptureSink } from "../../jetstream/capture/capture-sink.ts";
 import { type Captured, captureStream } from "../../jetstream/capture/capture-stream.ts";
 import type { CaptureMethod } from "../../jetstream/capture/choose-method.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { clockOf, currentDate } from "../../system/context.ts";

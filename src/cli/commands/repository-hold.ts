@@ -192,7 +192,8 @@ function printReleasedStream(plan: ReleasePlan, dryRun: boolean): void {
   for (const { consumer } of backlogs)
     printText(`${dryRun ? "Would clear" : "Cleared"} the warning about messages that consumer "${consumer}" missed.\n`);
   if (removed) printText(`${dryRun ? "Would accept" : "Accepted"} the removal of ${countText(removed, "message")}.\n`);
-  if (isUncompared) printText(`${dryRun ? "Would clear" : "Cleared"} the warning about the missed check for data loss.\n`);
+  if (isUncompared)
+    printText(`${dryRun ? "Would clear" : "Cleared"} the warning about the missed check for data loss.\n`);
   if (backlogs.length > 0 || removed)
     printText(
       "The warning returns if more messages are missed. To turn it off, list the stream under expect_purges.\n",

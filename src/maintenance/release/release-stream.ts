@@ -128,8 +128,7 @@ async function planOf(
   const removed = streamNotices(entry, findings).find(({ kind }) => kind === "removal")?.messages;
   const isUncompared = findings.some(({ kind }) => kind === "uncompared");
   const cleared = { ...(removed && { removed }), ...(isUncompared && { isUncompared }) };
-  if (!record)
-    return { entry, isGone, ...cleared, kept: [...kept, ...(entry.beforeLosses ?? []).map(damaged)] };
+  if (!record) return { entry, isGone, ...cleared, kept: [...kept, ...(entry.beforeLosses ?? []).map(damaged)] };
   for (const { record: place, takenAt, reason } of record.before) {
     const earlier = await repository.readRecord(place).catch(unlessDamaged);
     kept.push(earlier ? { takenAt: earlier.takenAt, messages: earlier.live.count, reason } : damaged(takenAt));

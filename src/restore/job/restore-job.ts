@@ -12,14 +12,14 @@ import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import { SafetyPlace } from "../journal/safety/safety-place.ts";
 import type { Choices } from "../plan/choices.ts";
 import { joinFindings, withFaults } from "../plan/fault.ts";
-import type { LiveCopy } from "../plan/live-copies.ts";
+import { externalCopiesOf, type LiveCopy } from "../plan/live-copies.ts";
 import { type DataGap, emptyReport, joinReports, type LossReport } from "../plan/loss-report.ts";
 import { killedSwapGaps } from "../plan/plain-publishes.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { Connections } from "../send/connections.ts";
 import { withStoppedStreams } from "../send/full-disk.ts";
-import { type CopyPatience, checkExternalMirrors } from "./around/check-copies.ts";
+import type { CopyPatience } from "./around/check-copies.ts";
 import { checkSendersSince } from "./around/check-sender.ts";
 import { checkDependents, type Dependents, recordDependents } from "./around/dependents.ts";
 import { JobMeter } from "./job-meter.ts";
@@ -256,12 +256,12 @@ export class RestoreJob implements AsyncDisposable {
     if (!dependents && !awaySince) return result;
     const { context, session } = this;
     const { done } = result;
-    const after = { ...done, plan: result.plan, patience: this.#copyPatience };
+    const externalCopies = externalCopiesOf(result.stream, this.externalCopies);
+    const after = { ...done, externalCopies, plan: result.plan, patience: this.#copyPatience };
     const findings = joinFindings([
       done.outcome,
       awaySince ? await checkSendersSince(context, session.api, done.info, Date.parse(awaySince)) : {},
       dependents ? await checkDependents(context, session.api, dependents, after) : {},
-      dependents ? await checkExternalMirrors(session.api, done.info, this.externalCopies) : {},
     ]);
     return { ...result, done: { ...done, outcome: { ...done.outcome, ...findings } } };
   }

@@ -6,7 +6,6 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { warningsOfMessages } from "../../source/merge/merge-histories.ts";
 import { type Choices, changesSettings } from "../plan/choices.ts";
 import { formatConsumerNames } from "../plan/consumer-names.ts";
-import { copyName } from "../plan/live-copies.ts";
 import type { MergePlan, Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { copiesAhead, streamRefusal } from "./append/append-checks.ts";
 import type { AppendCase, PlannedAppend } from "./append/plan-append.ts";
@@ -76,7 +75,7 @@ export function appendCaseOf(swap: PlannedMerge, input: MethodInput): AppendCase
   if (findAppendObstacle(swap) || !wantsAppend(swap, input)) return undefined;
   const summary = swap.prepared.plan.merge;
   const wasCreatedAnew = summary?.found === "created-anew";
-  const copies = [...new Set(relatives.copies.map(copyName))];
+  const { copies } = relatives;
   const sourcesBeginAgain = versionRules(target.version).remembersOrigins;
   const faults = copiesAhead(relatives.copies, live.info, { wasCreatedAnew, sourcesBeginAgain });
   // The last entry of a consumer wins. The plan's entries also count repeats where the exact state is unknown.

@@ -9,6 +9,7 @@ import { countText, shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { changesSettings, raisedLimits } from "../plan/choices.ts";
 import { limitChanges } from "../plan/limit-changes.ts";
+import { externalCopiesOf } from "../plan/live-copies.ts";
 import { withoutMixedRuns } from "../plan/mixed-runs-warning.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { hasStrictMirror } from "./keys/execute-keys.ts";
@@ -38,7 +39,7 @@ export interface LiveBucket {
 
 /** Throws what the sources and the API throw. */
 export async function planBucket(
-  { session, choices, options }: RestoreJob,
+  { session, choices, options, externalCopies }: RestoreJob,
   bucket: LiveBucket,
 ): Promise<PlannedBucket> {
   const { stream, sources, followsOrigin } = bucket;
@@ -70,6 +71,7 @@ export async function planBucket(
     ...wanted,
     revision,
     streams,
+    externalCopies: externalCopiesOf(stream, externalCopies),
     isForeign,
     historySinceMs: states.findLast(({ nextRestore }) => nextRestore)?.nextRestore?.sinceMs,
     limits: raisedLimits(choices),

@@ -7,6 +7,7 @@ import { outcomeText } from "../../../test/support/memory-jetstream/merge-scene.
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { ExternalLiveCopy } from "../plan/live-copies.ts";
 import type { BucketBackup } from "./keys/read-contents.ts";
 
 class KeyValueScene extends BucketScene {
@@ -430,5 +431,39 @@ describe("the undo of a bucket", () => {
     assert.deepEqual(await scene.execute(await scene.prepare({ deletions })), ["failed doubtful"]);
     const { k0, k1, k19, lock, doubtful, unrelated } = scene.values;
     assert.deepEqual([k0, k1, k19, lock, doubtful, unrelated], ["new", "last", "old", "DEL", "DEL", "DEL"]);
+  });
+});
+
+describe("KY-15: a copy with a later value of a purged key", () => {
+  async function withLaterValue(origin: string): Promise<KeyValueScene> {
+    const scene = await purgedBucket();
+    await scene.now();
+    scene.server.create({ name: "COPY", sources: [{ name: origin }], max_msgs_per_subject: 1 }).add("$KV.b.a", "later");
+    return scene;
+  }
+
+  it("stops the undo before any write if its backup fails", async () => {
+    const scene = await withLaterValue("KV_b");
+    const afterPlan = () => scene.server.intercept(/^\$JS\.API\.(?!STREAM\.INFO).*\.COPY/, refuse, { times: Infinity });
+    await assert.rejects(scene.undo({}, { afterPlan }));
+    assert.deepEqual(scene.values, {});
+  });
+
+  it("is saved also behind another copy", async () => {
+    const scene = await withLaterValue("BETWEEN");
+    scene.server.create({ name: "BETWEEN", sources: [{ name: "KV_b" }] });
+    const { endangeredCopies } = await scene.prepare(await scene.server.session.api.streams());
+    assert.deepEqual(endangeredCopies.map(({ info }) => info.config.name), ["COPY"]);
+  });
+
+  it("is refused in another account that the run cannot back up, unless it ends with the backup", async () => {
+    const scene = await withLaterValue("KV_b");
+    const { api } = scene.server.session;
+    const copy = { info: await api.streamInfo("COPY"), home: { account: "AUDIT", api }, isExact: true };
+    const plan = (seen: number) => scene.prepare({ externalCopies: [{ ...copy, seen } as ExternalLiveCopy] });
+    assert.match(String((await plan(2)).refusals[0]?.text), /only downstream stream "AUDIT\/COPY" has/);
+    const { refusals, warnings } = await plan(1);
+    assert.deepEqual(refusals, []);
+    assert.match(String(warnings), /reach 1 stream in other accounts or domains: "AUDIT\/COPY"/);
   });
 });

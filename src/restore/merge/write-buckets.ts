@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
 import { placeSafetyHold } from "../../repository/retention/holds.ts";
@@ -15,10 +16,15 @@ import { backUpRestored, takeSafetySnapshot } from "../journal/safety/safety-sna
 import { placeFields, placeText, type SavedPlace } from "../journal/safety/saved-stream.ts";
 import { type Choices, raisedLimits } from "../plan/choices.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
+import { copyName } from "../plan/live-copies.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
 import { executeKeys, keysShortfall } from "./keys/execute-keys.ts";
+import type { DownstreamStream } from "./keys/newer-in-copies.ts";
 import type { PlannedBucket } from "./plan-bucket.ts";
+
+/** `near`: the location of the backup beside which a safety directory goes. */
+type StreamToSave = DownstreamStream & { readonly near: string | undefined };
 
 /** The writes of a job into live buckets. */
 export class BucketWrites implements Work {
@@ -28,8 +34,8 @@ export class BucketWrites implements Work {
   readonly #repository: Repository | undefined;
   #snapshot: string | undefined;
   #notice: AsyncDisposable | undefined;
-  /** By bucket or copy: its safety backup, if the repository cannot take that. */
-  readonly #directories = new Map<string, SavedPlace>();
+  /** The safety backups of buckets and copies, by `copyName`. */
+  readonly #saved = new Map<string, SavedPlace>();
 
   /** `repository`: the one that takes safety backups. */
   constructor(job: RestoreJob, buckets: readonly PlannedBucket[], repository: Repository | undefined) {
@@ -47,25 +53,17 @@ export class BucketWrites implements Work {
    * it has every value that a write replaces.
    */
   async begin(): Promise<readonly StreamTask[]> {
-    const { session, context, options, place, log } = this.#job;
-    const { tool, signal } = options;
-    const repository = this.#repository;
-    if (repository && this.#buckets.length > 0) {
-      const saving = takeSafetySnapshot(repository, session, await this.#liveWithCopies(), { tool, signal });
-      const { id, entries } = await saving.catch((error: unknown) =>
-        Promise.reject(withReadOnlyHint(toRestoreError(error, signal))),
-      );
-      this.#snapshot = await placeSafetyHold(repository, id, entries.values());
-    } else {
-      const directories = inDirectories(session, { tool, place });
-      for (const { keys, sources } of this.#buckets) {
-        const streams = [...(options.repository ? [keys.info] : []), ...keys.endangeredCopies];
-        const unsaved = namesOf(streams).filter((name) => !this.#directories.has(name));
-        const near = sources.at(-1)?.location;
-        for (const saved of await directories.save(context, await this.#read(unsaved), { near }))
-          this.#directories.set(saved.source.stream, saved.place);
-      }
-    }
+    const { log, options } = this.#job;
+    const savesBuckets = this.#repository !== undefined || options.repository !== undefined;
+    const streams = this.#buckets.flatMap(({ keys, sources }) =>
+      [...(savesBuckets ? [{ info: keys.info }] : []), ...keys.endangeredCopies].map((stream) => ({
+        ...stream,
+        near: sources.at(-1)?.location,
+      })),
+    );
+    const distinct = new Map(streams.map((stream): [string, StreamToSave] => [copyName(stream), stream]));
+    for (const [session, group] of Map.groupBy(distinct.values(), ({ home }) => home?.session ?? this.#job.session))
+      await this.#save(session, group);
     // A concurrent backup must not take the keys that are deleted here for a mass deletion.
     const deleting = this.asked.filter(({ keys }) => keys?.keys.some(({ action }) => action === "delete"));
     this.#notice = await log.announceUntilDisposed(deleting.map(({ stream }) => stream));
@@ -95,21 +93,36 @@ export class BucketWrites implements Work {
     }
   }
 
+  /** Saves the streams of one account. */
+  async #save(session: Session, streams: readonly StreamToSave[]): Promise<void> {
+    const { context, options, place } = this.#job;
+    const { tool, signal } = options;
+    const repository = this.#repository;
+    const read = ({ info }: StreamToSave): Promise<StreamInfo> => session.api.streamInfo(info.config.name);
+    if (!repository) {
+      const directories = inDirectories(session, { tool, place });
+      for (const stream of streams) {
+        for (const saved of await directories.save(context, [await read(stream)], { near: stream.near }))
+          this.#saved.set(copyName(stream), saved.place);
+      }
+      return;
+    }
+    const saving = takeSafetySnapshot(repository, session, await Array.fromAsync(streams, read), { tool, signal });
+    const { id, entries } = await saving.catch((error: unknown) =>
+      Promise.reject(withReadOnlyHint(toRestoreError(error, signal))),
+    );
+    const snapshot = await placeSafetyHold(repository, id, entries.values());
+    if (session === this.#job.session) this.#snapshot = snapshot;
+    for (const stream of streams) this.#saved.set(copyName(stream), { snapshot });
+  }
+
   #live(): Promise<StreamInfo[]> {
-    return this.#read(this.#buckets.map(({ plan }) => plan.stream));
-  }
-
-  #liveWithCopies(): Promise<StreamInfo[]> {
-    return this.#read(namesOf(this.#buckets.flatMap(({ keys }) => [keys.info, ...keys.endangeredCopies])));
-  }
-
-  #read(streams: readonly string[]): Promise<StreamInfo[]> {
-    return Array.fromAsync(new Set(streams), (name) => this.#job.session.api.streamInfo(name));
+    return Array.fromAsync(this.#buckets, ({ plan }) => this.#job.session.api.streamInfo(plan.stream));
   }
 
   #savedCopyNotes({ keys }: PlannedBucket): string[] {
-    return namesOf(keys.endangeredCopies).flatMap((name) => {
-      const place = this.#snapshot === undefined ? this.#directories.get(name) : { snapshot: this.#snapshot };
+    return keys.endangeredCopies.map(copyName).flatMap((name) => {
+      const place = this.#saved.get(name);
       return place ? `saved the previous state of downstream stream "${name}" in ${placeText(place)}` : [];
     });
   }
@@ -120,15 +133,13 @@ export class BucketWrites implements Work {
     const written = await writeBucket(this.#job, bucket, this.#snapshot).catch((thrown: unknown) => {
       throw withSnapshot(toRestoreError(thrown, this.#job.context.signal), this.#snapshot);
     });
-    const place = this.#directories.get(stream);
+    const place = this.#repository ? undefined : this.#saved.get(stream);
     const outcome = { ...written.outcome, notes: [...written.outcome.notes, ...this.#savedCopyNotes(bucket)] };
     const done = { ...written, outcome, ...(place && placeFields(place)) };
     const error = keysShortfall(bucket.keys.plan, done.keys.left);
     return error ? { stream, status: "failed", plan, done, error } : { stream, status: "restored", plan, done };
   }
 }
-
-const namesOf = (streams: readonly StreamInfo[]): string[] => streams.map(({ config }) => config.name);
 
 async function writeBucket(
   job: RestoreJob,

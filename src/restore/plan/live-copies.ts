@@ -3,6 +3,7 @@ import type { StreamInfo, StreamSource } from "../../jetstream/api-types.ts";
 import { withAllSources } from "../../jetstream/copies/detach-sources.ts";
 import { type SourcePosition, sourceKey, sourcePositions } from "../../jetstream/copies/source-positions.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 
 /** A mirror, or one source of a stream, that copies from a stream while that is restored. */
@@ -20,11 +21,22 @@ export interface CopyHome {
   /** The account's name, for people. */
   readonly account: string;
   readonly api: JetStreamApi;
+  /** Set if the run can back up the copy. */
+  readonly session?: Session | undefined;
 }
 
 /** Its name in plans: "COPY", or "AUDIT/COPY" in another account. No stream has "/" in its name. Pure. */
 export const copyName = ({ info, home }: Pick<LiveCopy, "info" | "home">): string =>
   home ? `${home.account}/${info.config.name}` : info.config.name;
+
+/** A copy in another account or domain. */
+export type ExternalLiveCopy = LiveCopy & { readonly home: CopyHome };
+
+/** The copies of one origin in other accounts and domains. A stream with several such sources appears once. Pure. */
+export function externalCopiesOf(origin: string, copies: readonly LiveCopy[]): ExternalLiveCopy[] {
+  const isMeant = (copy: LiveCopy): copy is ExternalLiveCopy => copy.home !== undefined && copy.source.name === origin;
+  return [...new Map(copies.filter(isMeant).map((copy) => [copyName(copy), copy])).values()];
+}
 
 /**
  * Finds out how far streams have copied from those that `isOrigin` names, and returns that by origin. Each copy is
@@ -45,19 +57,19 @@ export async function liveCopies(
 
 /** The mirror or the sources of one stream that `isMeant` accepts. `account`: see {@link CopyHome}. Throws CANCELLED. */
 export async function copiesIn(
-  { api, account }: { readonly api: JetStreamApi; readonly account?: string },
+  { account, ...access }: Omit<CopyHome, "account"> & { readonly account?: string },
   info: StreamInfo,
   isMeant: (source: StreamSource) => boolean,
   signal?: AbortSignal,
 ): Promise<LiveCopy[]> {
   const { mirror, sources, sealed } = withAllSources(info.config);
   if (sealed) return [];
-  const common = { info, ...(account !== undefined && { home: { account, api } }) };
+  const common = { info, ...(account !== undefined && { home: { account, ...access } }) };
   if (mirror && isMeant(mirror)) {
     return [{ ...common, kind: "mirror", source: mirror, seen: info.state.last_seq, isExact: true }];
   }
   const meant = (sources ?? []).filter(isMeant);
-  const positions = await sourcePositions(api, info, meant, signal).catch(ignoreUnlessCancelled);
+  const positions = await sourcePositions(access.api, info, meant, signal).catch(ignoreUnlessCancelled);
   return meant.map((source) => {
     const position = positions?.get(sourceKey(source)) ?? { isExact: false };
     return { ...position, ...common, kind: "source", source, seen: position.last?.sequence ?? 0 };

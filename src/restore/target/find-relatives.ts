@@ -164,6 +164,7 @@ function externalCopies(
       origins: [...new Set(linksOfCopy.map(({ source }) => source.name))],
       isOrigin: (source) => origins.has(originInHeaders(source)),
       open: async () => (await sessions.open(account)).api,
+      openSession: () => sessions.open(account),
     };
   });
 }

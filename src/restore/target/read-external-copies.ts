@@ -1,6 +1,7 @@
 import { asRelightError } from "../../errors.ts";
 import type { StreamSource } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { copiesIn, ignoreUnlessCancelled, type LiveCopy } from "../plan/live-copies.ts";
 
@@ -15,6 +16,8 @@ export interface ExternalCopy {
   isOrigin(source: StreamSource): boolean;
   /** Connects to its account. The caller closes the connection after the restore. */
   open(): Promise<JetStreamApi>;
+  /** The session of that connection, if the run may use it for a safety backup of the copy. */
+  openSession?(): Promise<Session>;
 }
 
 export interface ExternalCopies {
@@ -38,7 +41,8 @@ export async function readExternalCopies(
     try {
       const api = await copy.open();
       const info = await api.findStream(copy.stream);
-      return info ? await copiesIn({ api, account: copy.accountName }, info, copy.isOrigin, signal) : [];
+      const home = { api, account: copy.accountName, session: await copy.openSession?.() };
+      return info ? await copiesIn(home, info, copy.isOrigin, signal) : [];
     } catch (error) {
       ignoreUnlessCancelled(error);
       const warning = uncheckedCopyText(`${copy.accountName}/${copy.stream}`, asRelightError(error).message);

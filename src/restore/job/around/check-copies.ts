@@ -30,60 +30,43 @@ export async function checkCopies(
   context: Context,
   api: JetStreamApi,
   origin: StreamInfo,
-  copies: readonly StreamInfo[],
+  copies: readonly Pick<LiveCopy, "info" | "home">[],
   patience: CopyPatience,
 ): Promise<Findings> {
   const clock = clockOf(context);
   const began = clock.monotonic();
-  const waiting = new Set(copies.map(({ config }) => config.name));
-  const mirrors = new Map<string, StreamInfo>();
+  const waiting = new Map(copies.map((copy) => [copyName(copy), copy]));
+  const mirrors = new Map<string, Mirror>();
   const faults: Fault[] = [];
   const look = async (): Promise<boolean> => {
-    for (const name of waiting) {
-      const copy = await api.findStream(name).then((info) => info ?? null, ignoring());
-      if (copy === null)
+    for (const [name, { info, home }] of waiting) {
+      const copyApi = home?.api ?? api;
+      const copy = await copyApi.findStream(info.config.name).then((found) => found ?? null, ignoring());
+      // A restore of all accounts deletes the copies in other accounts that a later step restores.
+      if (copy === null && !home)
         faults.push({
           text: `mirror or sourcing stream "${name}" no longer exists`,
           hint: "Restore the missing stream, unless it was deleted intentionally.",
         });
       if (copy === null || (copy && isMoving(copy, origin, clock.monotonic() - began))) waiting.delete(name);
-      if (copy?.config.mirror) mirrors.set(name, copy);
+      if (copy?.config.mirror) mirrors.set(name, { name, info: copy, api: copyApi });
     }
     return waiting.size === 0;
   };
   await until(uncancelled(context), { withinMs: Math.max(0, patience.leftMs), everyMs: 100 }, look);
   patience.leftMs -= clock.monotonic() - began;
-  for (const [name, copy] of mirrors) {
-    const fault = await whyStuck(api, origin, { name, info: copy, api }).catch(ignoring());
+  for (const mirror of mirrors.values()) {
+    const fault = await whyStuck(api, origin, mirror).catch(ignoring());
     if (fault) faults.push(fault);
-    if (fault) waiting.delete(name);
+    if (fault) waiting.delete(mirror.name);
   }
-  const [first] = waiting;
-  const names = shortNameList([...waiting].map((name) => `"${name}"`));
-  const see = shellCommand`nats stream info ${first}`;
-  return {
-    faults,
-    notes: first
-      ? [`cannot confirm yet that ${names} resumed copying, which can take 2 minutes. Check with: ${see}`]
-      : [],
-  };
-}
-
-/** Finds the mirrors of `origin` in other accounts and domains that cannot continue. Never throws. */
-export async function checkExternalMirrors(
-  api: JetStreamApi,
-  origin: StreamInfo,
-  copies: readonly LiveCopy[],
-): Promise<Partial<Findings>> {
-  const faults: Fault[] = [];
-  for (const copy of copies.filter(({ kind, source }) => kind === "mirror" && source.name === origin.config.name)) {
-    const mirrorApi = copy.home?.api ?? api;
-    const info = await mirrorApi.findStream(copy.info.config.name).catch(ignoring());
-    const fault =
-      info && (await whyStuck(api, origin, { name: copyName(copy), info, api: mirrorApi }).catch(ignoring()));
-    if (fault) faults.push(fault);
-  }
-  return { faults };
+  const [first] = waiting.values();
+  if (!first) return { faults, notes: [] };
+  const names = shortNameList([...waiting.keys()].map((name) => `"${name}"`));
+  const where = first.home ? ` in account ${first.home.account}` : "";
+  const see = shellCommand`nats stream info ${first.info.config.name}`;
+  const note = `cannot confirm yet that ${names} resumed copying, which can take 2 minutes. Check${where} with: ${see}`;
+  return { faults, notes: [note] };
 }
 
 /** A copy moves if it has heard from the origin since that was changed, and lacks nothing. Pure. */

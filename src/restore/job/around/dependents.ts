@@ -4,6 +4,7 @@ import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Context } from "../../../system/context.ts";
 import { formatConsumerNames } from "../../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../../plan/fault.ts";
+import type { LiveCopy } from "../../plan/live-copies.ts";
 import { type Reach, receivingStreams, republishingInto, staleReadFaults } from "../../plan/receiving-streams.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
 import { originNames } from "../../plan/schedule.ts";
@@ -37,6 +38,8 @@ interface Changed {
   readonly info: StreamInfo;
   /** For an append: what each downstream stream receives, by name. */
   readonly reach?: Reach | undefined;
+  /** Its mirrors and sourcing streams in other accounts and domains. */
+  readonly externalCopies?: readonly LiveCopy[] | undefined;
   /** The remaining time to wait for copies, shared by all streams of the job. */
   readonly patience: CopyPatience;
 }
@@ -72,7 +75,7 @@ export async function checkDependents(
   before: Dependents,
   changed: Changed,
 ): Promise<Findings> {
-  const { plan, info, blocked, patience } = changed;
+  const { plan, info, blocked, patience, externalCopies = [] } = changed;
   const { copies = [] } = before;
   const capacity = await readCapacity(api, info);
   const findings = [await checkConsumers(api, before, plan)];
@@ -88,7 +91,7 @@ export async function checkDependents(
 
   if (!before.copies)
     findings.push({ notes: ["cannot check whether other streams copy from this stream: failed to list streams"] });
-  findings.push(await checkCopies(context, api, info, copies, patience));
+  findings.push(await checkCopies(context, api, info, [...copies.map(asLocalCopy), ...externalCopies], patience));
   if (plan.action === "replace")
     findings.push({ faults: staleReadFaults(plan.stream, copies, plan.expected.lastSequence) });
   if (plan.keys) findings.push(checkOvertaken(before.own.info, info, copies));
@@ -112,7 +115,7 @@ async function checkDownstream(
     const copies = downstream.map(({ info }) => info).filter(({ config }) => originNames(config).includes(name));
     if (copies.length === 0) return {};
     const live = await api.findStream(name).catch(ignoring());
-    return live ? await checkCopies(context, api, live, copies, { ...patience }) : {};
+    return live ? await checkCopies(context, api, live, copies.map(asLocalCopy), { ...patience }) : {};
   };
   const checkLimits = async (before: Room): Promise<Partial<Findings>> => {
     const { name } = before.info.config;
@@ -126,6 +129,8 @@ async function checkDownstream(
   const copyFindings = hasPublished ? await Promise.all(affected.map(awaitCopies)) : [];
   return [...(await Promise.all(affected.map(checkLimits))), ...copyFindings];
 }
+
+const asLocalCopy = (info: StreamInfo): Pick<LiveCopy, "info"> => ({ info });
 
 const wasDeleted = ({ action, merge }: RestorePlan): boolean => action === "replace" || merge?.way === "swap";
 

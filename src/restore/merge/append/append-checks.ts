@@ -55,22 +55,22 @@ export function messageChecker(
   };
 }
 
-export const receiverRefusal = ({ sequence }: Message, { name }: StreamConfig): Refusal =>
+export const receiverRefusal = ({ sequence }: Message, name: string): Refusal =>
   refusal(
     `with the added headers, message ${sequence} would be too large for downstream stream "${name}"`,
     `Raise max_msg_size of "${name}" by 500 bytes, or pass ${Flag.noAppend} to rebuild the stream instead.`,
   );
 
-export const lastValueRefusal = ({ name }: StreamConfig): Refusal =>
+export const lastValueRefusal = (name: string): Refusal =>
   refusal(`downstream stream "${name}" keeps one value per subject, so old values would overwrite current values`);
 
-export const fullReceiverRefusal = ({ name }: StreamConfig): Refusal =>
+export const fullReceiverRefusal = (name: string): Refusal =>
   refusal(
     `downstream stream "${name}" would exceed its limits and then reject or discard current messages`,
     `Raise the limits of "${name}", or pass ${Flag.noAppend} to rebuild the stream instead.`,
   );
 
-export const evictionRefusal = ({ config: { name }, limit }: Eviction): Refusal =>
+export const evictionRefusal = ({ name, limit }: Eviction): Refusal =>
   refusal(
     `downstream stream "${name}" could exceed ${limit} and evict messages`,
     `Raise ${limit} of "${name}", or pass ${Flag.noAppend} to rebuild the stream instead.`,
@@ -87,14 +87,12 @@ interface SetOff {
   readonly config: StreamConfig;
   /** The streams that copy from it. */
   readonly copies: readonly string[];
-  /** Those of them that are in another account or domain. */
-  readonly unchecked: readonly string[];
   /** Some of the messages have `Nats-Rollup`. */
   readonly hasRollups: boolean;
 }
 
 /** What else a publish sets off. Pure. */
-export function appendWarnings({ config, copies, unchecked, hasRollups }: SetOff): string[] {
+export function appendWarnings({ config, copies, hasRollups }: SetOff): string[] {
   const { dest } = republishOf(config);
   const names = shortNameList(copies.map((name) => `"${name}"`));
   return [
@@ -106,9 +104,6 @@ export function appendWarnings({ config, copies, unchecked, hasRollups }: SetOff
     ...(copies.length > 0
       ? [`the appended messages will also be copied to ${names}, even if the originals are already there`]
       : []),
-    ...unchecked.map(
-      (name) => `make sure that "${name}" has space for the appended messages. Its limits cannot be checked`,
-    ),
     ...(overwritesMessages(config) ? ["clients that read the last message on a subject may get an old value"] : []),
     ...(hasRollups
       ? ["Nats-Rollup headers are removed from appended messages so that newer messages are not deleted"]

@@ -18,6 +18,7 @@ import { limitRefusals, withStreamUsage } from "../../plan/account-limits.ts";
 import { formatConsumerNames } from "../../plan/consumer-names.ts";
 import { type Fault, notesWithFaults } from "../../plan/fault.ts";
 import { fullWarnings } from "../../plan/full-stream.ts";
+import { copyName, externalCopiesOf, type LiveCopy } from "../../plan/live-copies.ts";
 import { ownIdleLimit } from "../../plan/plan-lifetimes.ts";
 import type { Reach } from "../../plan/receiving-streams.ts";
 import type { Refusal, RestoreTarget } from "../../plan/restore-plan.ts";
@@ -61,7 +62,7 @@ export interface AppendCase {
   /** The stream was deleted and created again. `merge` does not show that once a backup has seen the new one. */
   readonly wasCreatedAnew: boolean;
   /** The streams that copy from it. */
-  readonly copies: readonly string[];
+  readonly copies: readonly LiveCopy[];
   /** What will be wrong with them afterwards. */
   readonly faults: readonly Fault[];
   /** What a swap would mean for the consumers. The last entry of a name counts. */
@@ -108,14 +109,14 @@ export async function planAppend(context: Context, api: JetStreamApi, given: App
     gets: 0,
   }));
   const check = messageChecker(config, target.maxPayload);
-  const receivers = new Receivers(config, target.streams);
+  const receivers = new Receivers(config, target.streams, externalCopiesOf(config.name, copies));
   let bytes = 0;
   let hasRollups = false;
   let unwanted = 0;
   let against: Refusal | undefined;
   await read(sequences, (message, size) => {
     const tooSmall = receivers.add(message, size);
-    against ??= check(message, size) ?? (tooSmall && receiverRefusal(message, tooSmall));
+    against ??= check(message, size) ?? (tooSmall === undefined ? undefined : receiverRefusal(message, tooSmall));
     bytes += storedSize(config, message, size) + receiptBytes(config.name);
     hasRollups ||= fieldOf(message.headers, "Nats-Rollup") !== undefined;
     const wanting = readers.filter(({ filters }) => filters.some((one) => one.covers(message.subject)));
@@ -124,7 +125,7 @@ export async function planAppend(context: Context, api: JetStreamApi, given: App
   });
   if (receivers.refusing) against ??= fullReceiverRefusal(receivers.refusing);
   if (receivers.overwritten) against ??= lastValueRefusal(receivers.overwritten);
-  const eviction = await receivers.findEviction((info) => readSubjectCounts(api, info));
+  const eviction = await receivers.findEviction((info, home) => readSubjectCounts(home?.api ?? api, info));
   if (eviction) against ??= evictionRefusal(eviction);
   if (config.retention === "interest" && unwanted > 0) against ??= unwantedRefusal(unwanted);
 
@@ -158,8 +159,7 @@ export async function planAppend(context: Context, api: JetStreamApi, given: App
       ...fullWarnings(config, after, true),
       ...appendWarnings({
         config,
-        copies: copies.filter((name) => reach.get(name)?.messages !== 0),
-        unchecked: copies.filter((name) => !reach.has(name)),
+        copies: [...new Set(copies.map(copyName))].filter((name) => reach.get(name)?.messages !== 0),
         hasRollups,
       }),
       ...expiryWarnings(comingBack, config),

@@ -8,11 +8,12 @@ import type { Limits } from "../../../jetstream/limit-of.ts";
 import { unlessUnreadable } from "../../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { isWithinIncident, relationOf } from "../../../source/repository-source.ts";
+import type { ExternalLiveCopy } from "../../plan/live-copies.ts";
 import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
 import type { ComparedKeys, KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
 import type { KeysSituation } from "./keys-situation.ts";
-import { copiesWithLaterWrites, isExactMirror, lastWriteOf } from "./newer-in-copies.ts";
+import { hasWritesAfter, isExactMirror, lastWriteOf, localCopiesOf } from "./newer-in-copies.ts";
 import { nanosecondsOf } from "./plan-keys.ts";
 import { PlanMemory } from "./plan-memory.ts";
 import {
@@ -40,6 +41,8 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
   readonly historySinceMs?: number | undefined;
   /** The streams of the account. The bucket's mirrors among them give the values that came after the backups. */
   readonly streams?: readonly StreamInfo[] | undefined;
+  /** The bucket's copies in other accounts and domains. */
+  readonly externalCopies?: readonly ExternalLiveCopy[] | undefined;
   /** Plan as if the bucket had these limits. The caller sets them before the writes. */
   readonly limits?: Limits | undefined;
 }
@@ -174,14 +177,16 @@ export class BucketReader {
     const { stream, streams = [] } = this.#options;
     const lastBackedUpNs = lastWriteOf(backups);
     const writtenAfterNs = this.#pointInTimeNs ?? lastBackedUpNs;
-    const names = copiesWithLaterWrites(stream, streams, writtenAfterNs)
+    const copies = localCopiesOf(stream, streams);
+    const names = copies
+      .filter((copy) => hasWritesAfter(copy, writtenAfterNs))
       .filter((copy) => this.#suppliesValues(copy) || this.#mustBeReverted(copy))
       .map(({ config }) => config.name);
 
     // The restore may overwrite newer values in the copies that supply none, so the plan warns about those.
     const revertsBackedUpWrites = writtenAfterNs < lastBackedUpNs;
     const warnAfterNs = revertsBackedUpWrites ? writtenAfterNs : lastBackedUpNs;
-    const newerCopies = copiesWithLaterWrites(stream, streams, warnAfterNs);
+    const newerCopies = copies.filter((copy) => hasWritesAfter(copy, warnAfterNs));
     return { names, writtenAfterNs, ignoredCopies: newerCopies.filter((copy) => !this.#suppliesValues(copy)) };
   }
 
@@ -189,13 +194,17 @@ export class BucketReader {
     const { select: messageFilter, isForeign: isFromOtherInstallation, deletions = [] } = this.#options;
     const wantsBackedUpValues = this.#pointInTimeNs !== undefined || messageFilter || isFromOtherInstallation;
     // After a mass deletion a mirror is of no use, because it has copied the deletions.
-    return !wantsBackedUpValues && deletions.length === 0 && isExactMirror(copy);
+    return !wantsBackedUpValues && deletions.length === 0 && this.#isOwnMirror(copy);
   }
 
   /** A mirror that serves the bucket's reads has to be reverted to the point in time as well. */
   #mustBeReverted(copy: StreamInfo): boolean {
     const servesReads = this.#options.kind === "key-value" && Boolean(copy.config.mirror_direct);
-    return this.#pointInTimeNs !== undefined && servesReads && isExactMirror(copy);
+    return this.#pointInTimeNs !== undefined && servesReads && this.#isOwnMirror(copy);
+  }
+
+  #isOwnMirror(copy: StreamInfo): boolean {
+    return copy.config.mirror?.name === this.#options.stream && isExactMirror(copy);
   }
 
   async #readMirrors(

@@ -15,9 +15,15 @@ import { chunkPrefix, entryPrefix, keyStart } from "./bucket-entry.ts";
 import { BucketReader, type KeysOptions } from "./bucket-reader.ts";
 import { type DeletionEvidence, deletionAfterLoss, findDeletionEvidence } from "./deletion-evidence.ts";
 import type { DetectedDeletion } from "./deletion-extent.ts";
+import { externalCopyWarnings, unsavedCopyRefusals, withOnlyValues } from "./external-bucket-copies.ts";
 import { KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
-import { copiesToSave, mirroredValueWarnings, overwrittenCopyWarnings } from "./newer-in-copies.ts";
+import {
+  copiesToSave,
+  type DownstreamStream,
+  mirroredValueWarnings,
+  overwrittenCopyWarnings,
+} from "./newer-in-copies.ts";
 import { nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
 import { type BucketBackup, readBackupContents } from "./read-contents.ts";
 import { findUnreadWrites, unreadSequences } from "./unread-writes.ts";
@@ -31,7 +37,7 @@ export interface PreparedKeys extends PlannedKeys {
   readonly sources: ReadonlyMap<BucketContents, BackupSource>;
   readonly mirrors: ReadonlyMap<BucketContents, StreamInfo>;
   /** Downstream streams in which the writes can overwrite a value that no backup has. */
-  readonly endangeredCopies: readonly StreamInfo[];
+  readonly endangeredCopies: readonly DownstreamStream[];
 }
 
 /**
@@ -68,7 +74,7 @@ async function readAndPlan(
   options: KeysOptions,
   { deletions, backups: evidenceBackups }: DeletionEvidence,
 ): Promise<PreparedKeys> {
-  const { to, isForeign } = options;
+  const { to, isForeign, externalCopies = [] } = options;
   const { config, created } = await api.streamInfo(stream);
   const kind = requireBucketKind(config);
   // A point in time overwrites live values anyway.
@@ -100,15 +106,20 @@ async function readAndPlan(
     maxPayload: maxPayloadOf(api),
     info: { ...info, config: { ...info.config, ...options.limits } },
   });
-  const refusals = [...planned.refusals];
+  const newerCopies = [
+    ...ignoredCopies.map((copy) => ({ info: copy })),
+    ...withOnlyValues(externalCopies, { info, backups: [...backups.keys()], writes: planned.writes }),
+  ];
+  const endangeredCopies = copiesToSave(newerCopies, planned.writes);
+  const refusals = [...planned.refusals, ...unsavedCopyRefusals(stream, endangeredCopies)];
   if (kind === "objects" && planned.writes.length > 0) refusals.push(...(await namesakeRefusals(api, info)));
   const warnings = [
     ...planned.warnings,
     ...mirroredValueWarnings([...mirrors.keys()], planned.writes),
-    ...overwrittenCopyWarnings(ignoredCopies, planned.writes),
+    ...externalCopyWarnings(externalCopies, planned.writes),
+    ...overwrittenCopyWarnings(newerCopies, planned.writes),
   ];
   const sources = new Map([...backups, ...evidence]);
-  const endangeredCopies = copiesToSave(ignoredCopies, planned.writes);
   return { ...planned, warnings, refusals, info, live, sources, mirrors, endangeredCopies };
 }
 
