@@ -21,7 +21,11 @@ it("KY-15, MG-38: neither an append nor a bucket's undo destroys what only anoth
   const external = { api: "$JS.hub.API" };
   const bucket = await RawBucket.create(hub.nc, "conf", {});
   await hub.create("S");
-  await createStream(edge.nc, { name: "VALUES", sources: [{ name: bucket.stream, external }], max_msgs_per_subject: 1 });
+  await createStream(edge.nc, {
+    name: "VALUES",
+    sources: [{ name: bucket.stream, external }],
+    max_msgs_per_subject: 1,
+  });
   await createStream(edge.nc, { name: "ARCHIVE", mirror: { name: "S", external }, max_msgs: 25 });
   const edgeHas = (stream: string, texts: string[]) =>
     eventually(async () => assert.deepEqual(await edge.texts(stream), texts));

@@ -453,7 +453,10 @@ describe("KY-15: a copy with a later value of a purged key", () => {
     const scene = await withLaterValue("BETWEEN");
     scene.server.create({ name: "BETWEEN", sources: [{ name: "KV_b" }] });
     const { endangeredCopies } = await scene.prepare(await scene.server.session.api.streams());
-    assert.deepEqual(endangeredCopies.map(({ info }) => info.config.name), ["COPY"]);
+    assert.deepEqual(
+      endangeredCopies.map(({ info }) => info.config.name),
+      ["COPY"],
+    );
   });
 
   it("is refused in another account that the run cannot back up, unless it ends with the backup", async () => {
