@@ -331,15 +331,16 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
     // No step deletes a snapshot of the repository itself, so no accident explains this alarm.
     if (alarm.id === "missing-snapshots")
       installation.report([{ invariant: 7, code: "false-missing-snapshot", text: alarm.text }]);
+    const key = installation.keyOf(alarm.account, alarm.stream) ?? "";
     const isRealDamage = alarm.kind === "damaged" && installation.has("lost-packs");
     // The agent may store the audit event only after a backup has found nothing.
-    const isRealPurge =
-      alarm.text.includes("was purged") &&
-      installation.has("purge", installation.keyOf(alarm.account, alarm.stream) ?? "");
+    const isRealPurge = alarm.text.includes("was purged") && installation.has("purge", key);
+    const isRealSkip = alarm.kind === "consumer" && installation.has("dropped-backlog", key);
     const isExplained =
       installation.isDisturbed ||
       isRealDamage ||
       isRealPurge ||
+      isRealSkip ||
       (isAboutLateBackups(alarm) && installation.has("pause"));
     if (!isExplained && !installation.explainedAlarms.has(alarm.id))
       reportFalseAlarm(installation, { ...alarm, text: `${alarm.kind}: ${alarm.text}` });

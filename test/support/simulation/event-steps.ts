@@ -12,6 +12,7 @@ import {
   type StreamSpec,
   shortMaxAgeSeconds,
   streamKey,
+  type World,
 } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import { outlastRpo, staggerBackups } from "./long-outage.ts";
@@ -82,6 +83,22 @@ async function tidyBucket(installation: Installation, { spec, view }: StreamLedg
   await application.request(spec, "PURGE", { filter: first.subject });
 }
 
+/**
+ * After a restart, the application or the cluster recreates an in-memory consumer by its deliver policy, which can skip its
+ * backlog. For a replica that shows only once it leads, and Relight sees it only at the next backup.
+ */
+function noteDroppedBacklogs(installation: Installation, before: World): void {
+  for (const [key, { spec, view }] of installation.ledgers) {
+    const dropsBacklog = ({ name, policy }: ConsumerSpec): boolean => {
+      const [earlier, now] = [before.get(key)?.consumers[name]?.backlog, view?.consumers[name]?.backlog];
+      return /^(?:new|last)/.test(policy) && earlier !== undefined && (!now || earlier.some((id) => !now.includes(id)));
+    };
+    if (!spec.consumers.some((consumer) => consumer.isInMemory && dropsBacklog(consumer))) continue;
+    installation.isDisturbed = true;
+    installation.note("dropped-backlog", key);
+  }
+}
+
 /** Reads the servers after some of them have restarted, which empties memory streams without an accident. */
 async function afterRestart(
   installation: Installation,
@@ -91,15 +108,9 @@ async function afterRestart(
   if (installation.parts.agent) installation.parts.agent.mayBeDisconnected = true;
   await installation.parts.application.reconnect();
   await installation.observe((spec) => !spec.isInMemory && isLost(spec));
+  noteDroppedBacklogs(installation, before);
   for (const [key, ledger] of installation.ledgers) {
     const { spec, view } = ledger;
-    // The application or the cluster recreates an in-memory consumer by its deliver policy, which can skip its backlog.
-    const dropsBacklog = ({ name, policy }: ConsumerSpec): boolean => {
-      const [earlier, now] = [before.get(key)?.consumers[name]?.backlog, view?.consumers[name]?.backlog];
-      return /^(?:new|last)/.test(policy) && earlier !== undefined && (!now || earlier.some((id) => !now.includes(id)));
-    };
-    if (spec.consumers.some((consumer) => consumer.isInMemory && dropsBacklog(consumer)))
-      installation.isDisturbed = true;
     if (!spec.isInMemory) continue;
     const isEmptied = before.has(key) && idsOf(view).length < Math.max(1, idsOf(before.get(key)).length);
     // The restart would also have removed a stream that was already deleted.
@@ -132,8 +143,10 @@ export async function playRoutineStep(installation: Installation, step: RoutineS
       return await afterRestart(installation);
     case "elect":
       return await keepingPositions(installation, async () => {
+        const before = installation.world;
         for (const spec of setup.streams) if (spec.isReplicated) await application.stepDown(spec);
         await installation.observe();
+        noteDroppedBacklogs(installation, before);
       });
     case "outage":
       return await playOutage(installation, step);
