@@ -62,8 +62,8 @@ export interface FoundSite {
  * Finds out which site some servers are, or makes a new one, and notes the servers in the repository. It changes only
  * the notes of sites. Servers that were seen last time cost no request to them. See docs/design/sites.md.
  *
- * Throws SITE_MISMATCH if they cannot be the named site, SITE_UNCLEAR, what listing their streams throws, and the
- * store's errors.
+ * Throws SITE_MISMATCH if they cannot be the named site, SITE_UNCLEAR, CONNECTION_LOST, what listing their streams
+ * throws, and the store's errors.
  */
 export async function identifySite(
   context: Context,
@@ -71,9 +71,28 @@ export async function identifySite(
   source: SiteServers,
   request: SiteRequest = {},
 ): Promise<FoundSite> {
-  await using live = new LiveSite(context, source);
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
+    await using live = new LiveSite(context, source);
+    if (live.servers.length === 0) break;
+    const identified = await identifyServers(context, repository, { source, live }, request);
+    if (identified) return identified;
+  }
+  throw new RelightError("CONNECTION_LOST", "lost the connection to the NATS server");
+}
+
+const maxAttempts = 3;
+
+/**
+ * Returns undefined if a client has reconnected meanwhile. The verdict would then pair the id of a stopped process with
+ * the streams of its successor. A claim by that process names no running server, and a move to it leaves the real ones.
+ */
+async function identifyServers(
+  context: Context,
+  repository: Repository,
+  { source, live }: { readonly source: SiteServers; readonly live: LiveSite },
+  request: SiteRequest,
+): Promise<FoundSite | undefined> {
   const { servers } = live;
-  if (servers.length === 0) throw new RelightError("CONNECTION_LOST", "lost the connection to the NATS server");
   const { name, preferred, purpose = "backup" } = request;
   const identification = withSites(repository, async (sites) => {
     const matcher = new SiteMatcher(context, repository, live);
@@ -85,6 +104,7 @@ export async function identifySite(
       wrongName = name;
       return placeServers({ ...search, name: undefined });
     });
+    if (live.isOutdated) return undefined;
     // This comes before the note, which would make every connected server a part of the site.
     if (Array.isArray(source) && placement.assigned && purpose !== "restore") {
       const { site } = placement.assigned;

@@ -40,8 +40,13 @@ export class LiveSite implements AsyncDisposable {
   constructor(context: Context, source: SiteServers) {
     this.#context = context;
     this.#source = source;
-    const connected = connectionsOf(source).flatMap((connection) => seenServer(connection) ?? []);
-    this.servers = [...new Map(connected.map((server) => [server.id, server])).values()];
+    this.servers = connectedServers(source);
+  }
+
+  /** Whether one of `servers` is no longer connected, so that the streams may be those of another process. */
+  get isOutdated(): boolean {
+    const connected = connectedServers(this.#source);
+    return this.servers.some(({ id }) => !connected.some((server) => server.id === id));
   }
 
   /**
@@ -102,6 +107,11 @@ export class LiveSite implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.#opened.disposeAsync();
   }
+}
+
+function connectedServers(source: SiteServers): readonly SeenServer[] {
+  const connected = connectionsOf(source).flatMap((connection) => seenServer(connection) ?? []);
+  return [...new Map(connected.map((server) => [server.id, server])).values()];
 }
 
 function connectionsOf(source: SiteServers): readonly NatsConnection[] {

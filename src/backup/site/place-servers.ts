@@ -10,7 +10,7 @@ import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { compareNames, type SeenServer, serversText, shareAddress } from "../../jetstream/seen-server.ts";
-import { isStillThere, type KnownSite, serversOf } from "../../repository/known-site.ts";
+import { currentServers, isStillThere, type KnownSite, serversOf } from "../../repository/known-site.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isInService, unclearSite } from "../../repository/sites/pick-sites.ts";
@@ -57,7 +57,20 @@ export async function placeServers(search: Search): Promise<Placement> {
   if (bestMatches.length > 1) return placeAfterTie(search, bestMatches);
   const [match] = bestMatches;
   if (name !== undefined) return await placeUnderNewName(search, name, match);
-  return match ? await placeInMatchingSite(search, match) : {};
+  return match ? await placeInMatchingSite(search, match) : { claim: findMoveWithoutEffect(search) };
+}
+
+/**
+ * Finds a site whose address and names still lead to servers that it has left. As a new site without a question, they
+ * would give that address a healthy status, and hide the site's open losses.
+ */
+function findMoveWithoutEffect({ sites, servers, matcher }: Search): Match | undefined {
+  const site = matcher.refuted.find((refuted) => {
+    const current = currentServers(refuted);
+    const looksAlike = shareAddress(current, servers) && compareNames(current, servers) !== "different";
+    return looksAlike && isInService(refuted, sites);
+  });
+  return site && { site, kind: "claim" };
 }
 
 function placeAfterTie({ name, purpose }: Search, tied: readonly Match[]): Placement {

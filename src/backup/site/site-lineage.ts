@@ -283,7 +283,8 @@ const beforeAllMessages = 0;
 async function measureClockSkew(repository: Repository, { session, streams }: LiveAccount): Promise<ToServerTime> {
   const [first] = streams;
   if (first === undefined) return () => beforeAllMessages;
-  const reportedTime = (await session.api.findStream(first.config.name).catch(ignoring()))?.ts;
+  // If the request fails, the list's earlier time is safe. The local clock may be ahead, which would fake a fork.
+  const reportedTime = ((await session.api.findStream(first.config.name).catch(ignoring())) ?? first).ts;
   const serverMs = Date.parse(String(reportedTime)) || currentDate().getTime();
   const storeTime = (await repository.store.now().catch(ignoring())) ?? currentDate();
   const uncertaintyMs = storeTime.getMilliseconds() === 0 ? marginMs.wholeSeconds : marginMs.usual;
