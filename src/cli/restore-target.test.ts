@@ -55,6 +55,8 @@ describe("a configuration with all accounts and one context for each", () => {
         await publishAll(connection, [{ subject: name, payload: tenant }]);
       }
     }
+    await createStream(sessions.bank.api.connection, { name: "LOANS", subjects: ["LOANS"] });
+    await publishAll(sessions.bank.api.connection, [{ subject: "LOANS", payload: "bank" }]);
     mkdirSync(join(home, "relight"));
     writeFileSync(
       configuration,
@@ -97,6 +99,17 @@ describe("a configuration with all accounts and one context for each", () => {
     assert.match(stdout, /^Source: account BANK\nTarget: account SHOP$/m);
     assert.deepEqual(await payloads("shop", "COPY"), ["bank"]);
     assert.equal(await sessions.bank.api.findStream("COPY"), undefined);
+  });
+
+  it("takes another account's stream only with its prefix, which the refusal's command has", async () => {
+    const refused = await relight("restore latest LOANS --context shop");
+    assert.match(refused.stderr, /from account BANK, but you are connected to account SHOP/);
+    const undo = await relight("undo LOANS --context shop --yes");
+    assert.match(undo.stderr, /run: relight undo BANK\/LOANS --context shop/);
+    assert.equal(await sessions.shop.api.findStream("LOANS"), undefined);
+    const pasted = await pasteIntoShell(home, /run: (relight .*)/.exec(refused.stderr)?.[1] ?? "false", {});
+    assert.equal(pasted.code, 0, pasted.stderr);
+    assert.deepEqual(await payloads("shop", "LOANS"), ["bank"]);
   });
 
   it("takes --context for the first of several users if the system account is on the command line", async () => {

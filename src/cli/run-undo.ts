@@ -40,6 +40,7 @@ import { exitCodeOfRestore } from "../results/restore-result-json.ts";
 import type { StreamState } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
 import { nameList } from "../text/text.ts";
+import { suggestingAccountPrefix } from "./account-prefix-hint.ts";
 import { confirmOverwrite } from "./confirm.ts";
 import { engineOptions } from "./engine-options.ts";
 import { accountChoiceOf } from "./options/account-choice.ts";
@@ -168,7 +169,7 @@ export async function undoStream(
       if (text) await context.onEvent({ kind: "accident", text });
     },
     agreeToOverwrite: confirmOverwrite(flags, context.signal),
-  });
+  }).catch(suggestingAccountPrefix(context.command));
   const { accidents, consumerAccident } = chosen;
   const to = at ?? chosen.choices.bucket?.to;
   const { entry } = chosen.selected.states[0] as StreamState;

@@ -7,6 +7,7 @@ import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-a
 import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
 import { exitCodeOfRestore } from "../../results/restore-result-json.ts";
 import { exitCodeOfSite } from "../../results/site-restore-json.ts";
+import { suggestingAccountPrefix } from "../account-prefix-hint.ts";
 import { confirmOverwrite, confirmSiteRestore } from "../confirm.ts";
 import { engineOptions } from "../engine-options.ts";
 import { collectSooner, keepHeapModerate, keepHeapSmall } from "../keep-heap-small.ts";
@@ -232,7 +233,7 @@ async function restoreIntoAccount(
       });
     const damagedIn = ({ results }: RestoredAccount) => damagedStreams(results);
     return await withFallback({ repository, request, signal: context.signal, damagedIn }, restore);
-  });
+  }).catch(suggestingAccountPrefix(command));
 }
 
 /** Builds the command that the operator is told to run after an interruption. A shard must repeat its own mode. */

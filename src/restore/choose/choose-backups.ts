@@ -42,6 +42,7 @@ import { chooseRevision } from "./choose-revision.ts";
 import { combineIncident } from "./combine-accidents.ts";
 import { isAccountEmptied } from "./emptied-account.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
+import { refuseForeignStreams } from "./foreign-streams.ts";
 import { isBackupDamaged } from "./is-backup-damaged.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
 import type { UnprovenRemoval } from "./queue-purges.ts";
@@ -114,7 +115,8 @@ export interface ChosenBackups {
 /**
  * Chooses the backups for a restore, a merge or an undo, without changing anything.
  *
- * `preselected`: an earlier selection, or a shard's part of it. Throws what {@link selectBackups} and the API throw.
+ * `preselected`: an earlier selection, or a shard's part of it. Throws ACCOUNT_MISMATCH, and what {@link selectBackups}
+ * and the API throw.
  */
 export async function chooseBackups(
   repository: Repository,
@@ -122,13 +124,7 @@ export async function chooseBackups(
   request: BackupRequest,
   preselected?: SelectedBackups,
 ): Promise<ChosenBackups> {
-  const selected =
-    preselected ??
-    (await selectBackups(repository, {
-      ...request,
-      account: request.account ?? (await accountName(session.api)),
-      logins: session.logins,
-    }));
+  const selected = preselected ?? (await selectForSession(repository, session, request));
   const { states } = selected;
   const base: ChosenBackups = { request, selected, states, accidents: [], maybeNotLoaded: [], choices: {} };
   if (request.purpose === "restore") return base;
@@ -145,6 +141,14 @@ export async function chooseBackups(
   // This is only a warning, so a failed check must not block the recovery.
   const maybeNotLoaded = (await findMaybeNotLoaded(repository, session, base).catch(ignoring())) ?? [];
   return { ...base, states: toMerge, maybeNotLoaded };
+}
+
+async function selectForSession(repository: Repository, session: Session, request: BackupRequest) {
+  const account = request.account ?? (await accountName(session.api));
+  const connectedRequest = { ...request, account, logins: session.logins };
+  const selected = await selectBackups(repository, connectedRequest);
+  await refuseForeignStreams(repository, selected.states, connectedRequest);
+  return selected;
 }
 
 /**

@@ -13,6 +13,7 @@ import type { ExpiredEvent } from "../../source/expired-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { type BackupRequest, selectBackups } from "../choose/choose-backups.ts";
+import { refuseForeignStreams } from "../choose/foreign-streams.ts";
 import { lossReportOf } from "../job/restore-result.ts";
 import { runTasks } from "../job/schedule.ts";
 import type { Times } from "../journal/run-place.ts";
@@ -88,7 +89,8 @@ interface AccountFacts {
 
 /**
  * Restores streams from a repository into one account, or a shard's part of them. Repeating the call, on any host,
- * resumes an interrupted run. Throws what `joinRun`, `selectBackups` and `restoreFromRepository` throw.
+ * resumes an interrupted run. Throws ACCOUNT_MISMATCH, and what `joinRun`, `selectBackups` and
+ * `restoreFromRepository` throw.
  */
 export async function restoreAccount(
   context: EventContext<AccountEvent>,
@@ -104,7 +106,14 @@ export async function restoreAccount(
     site: siteOf(api),
     findStream: ({ name }) => api.findStream(name),
     existing: (states) => existingNames(session, request, states),
-    choose: (times) => choose(repository, { ...backupRequest(request, times), logins: session.logins }, times),
+    choose: async (times) => {
+      const backups = { ...backupRequest(request, times), logins: session.logins };
+      const chosen = await choose(repository, backups, times);
+      // A site that the operator has named as the target, such as staging, may call its account differently.
+      const isNamedTarget = request.route?.isAcross && request.route.areNamed;
+      if (!isNamedTarget) await refuseForeignStreams(repository, chosen.states, backups);
+      return chosen;
+    },
     share: async ({ states, facts }) => ({ streams: await sizeStates(repository, states), facts }),
   });
   const { gone, expired = [], excluded = [], times } = run.facts;
