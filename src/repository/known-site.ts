@@ -20,12 +20,22 @@ export interface KnownSite extends SitePlace {
   readonly movedAt?: string | undefined;
   /** The id of the site that has moved onto its servers. */
   readonly successor?: string | undefined;
+  /** What its successor has yet to settle. Undefined once the operator has released these backups. */
+  readonly takeover?: Takeover | undefined;
   /** What a person has to decide about its servers. */
   readonly question?: Question | undefined;
   /** A person has said that it is a site of its own. */
   readonly isConfirmed?: true | undefined;
   /** A person has dismissed its claim to another site, and it has had no backup since. */
   readonly isDormant?: true | undefined;
+}
+
+/** The streams of an ended site whose last backups may have messages that its successor lacks, as "ACCOUNT/STREAM". */
+export interface Takeover {
+  /** No backup of the successor has compared them with the servers yet. */
+  readonly uncompared: readonly string[];
+  /** That comparison has found a loss. */
+  readonly lacking: readonly string[];
 }
 
 export interface Question {
@@ -68,6 +78,17 @@ export const currentServers = ({ stays }: Pick<KnownSite, "stays">): readonly Se
 /** Whether a site was last found on one of these very processes. Pure. */
 export const isStillThere = (site: Pick<KnownSite, "stays">, live: readonly SeenServer[]): boolean =>
   shareProcess(currentServers(site), live);
+
+/** When `site move` last moved the site, unless a backup has found it elsewhere since. A move resets the stays. Pure. */
+export const operatorMoveTime = ({ stays, movedAt }: KnownSite): string | undefined =>
+  stays[0]?.since === movedAt ? movedAt : undefined;
+
+/** The ended sites whose servers a site has taken over, also by way of others. Pure. */
+export function predecessorsOf(sites: readonly KnownSite[], { id }: Pick<KnownSite, "id">): readonly KnownSite[] {
+  const others = sites.filter((site) => site.id !== id);
+  const direct = others.filter(({ ended, successor }) => ended !== undefined && successor === id);
+  return direct.flatMap((site) => [site, ...predecessorsOf(others, site)]).filter(({ ended }) => ended === "moved-in");
+}
 
 /** A name stands in commands, and must not be taken for a flag. */
 export const isSiteName = (name: string): boolean => /^\w[\w.-]{0,62}$/.test(name);

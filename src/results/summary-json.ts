@@ -193,8 +193,10 @@ interface Summaries {
     })[];
   };
   "site move": DryRun &
-    Omit<MovedSite, "setAside" | "stillAside" | "unmerged"> & {
+    Omit<MovedSite, "setAside" | "stillAside" | "unrestorable" | "unmerged"> & {
       readonly site: string;
+      /** The streams whose continuous backup has messages that cannot be restored after the move. */
+      readonly unrestorable?: readonly string[] | undefined;
       /** How many snapshots of other servers it has taken out of the site's history. */
       readonly set_aside?: number | undefined;
       /** The id of the newest snapshot of these servers that an earlier move has set aside. It stays so. */

@@ -31,6 +31,7 @@ import {
   streamSelector,
 } from "./account-streams.ts";
 import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
+import { compareWithPredecessors } from "./compare-with-predecessors.ts";
 import { defaultCompareWithinMs } from "./comparison-slice.ts";
 import { ExpectedDeletions } from "./expected-deletions.ts";
 import { FollowedLosses } from "./followed-losses.ts";
@@ -136,7 +137,7 @@ export async function backupToRepository(
   const progress = new ProgressNotes(run, options, isSameServer);
   let backup: RepositoryBackup | undefined;
   try {
-    backup = await storeAndCommit(repository, { accounts, run, overlaps, progress, isSameServer }, options);
+    backup = await storeAndCommit(repository, { source, accounts, run, overlaps, progress, isSameServer }, options);
     return backup;
   } finally {
     await progress.end();
@@ -153,6 +154,7 @@ function watchReconnections(source: AccountSource): () => boolean {
 }
 
 interface ActiveRun {
+  readonly source: AccountSource;
   readonly accounts: AccountsOfRun;
   readonly run: Run;
   readonly overlaps: OverlappingRuns;
@@ -171,7 +173,7 @@ async function storeAndCommit(
   activeRun: ActiveRun,
   options: RepositoryBackupOptions,
 ): Promise<RepositoryBackup> {
-  const { accounts, run, overlaps, progress, isSameServer } = activeRun;
+  const { source, accounts, run, overlaps, progress, isSameServer } = activeRun;
   const { connection } = accounts;
   const siteRecord = await accounts.record(repository, run.started);
   const site = connection && siteOf({ connection });
@@ -215,6 +217,7 @@ async function storeAndCommit(
   const raftGroups = visited.done.flatMap((account) => account.raftGroups).slice(0, maxRaftGroups);
   const coveredAccounts = fullyCoveredAccounts(visited, streams, { shard: run.shard, isSite: Boolean(siteRecord) });
   const serverVersion = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
+  if (!isForRestore(options)) await compareWithPredecessors(repository, { source, visited, results }, options);
   if (!isSameServer()) await options.confirmSite?.();
   const unrecorded = (run.predecessors.snapshots.at(-1)?.unrecorded ?? 0) + 1;
   const isRecordDue = unrecorded >= maxUnrecordedRuns && !isForRestore(options);

@@ -24,7 +24,7 @@ import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
 import { classifyHistory } from "./classify-history.ts";
 import { classifyKeys } from "./classify-keys.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
-import { otherStream } from "./continue-stream.ts";
+import { compareEnd, otherStream } from "./continue-stream.ts";
 import { type AccountObservation, ExpectedDeletions } from "./expected-deletions.ts";
 import type { Loss } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
@@ -35,6 +35,8 @@ import type { StoreContext } from "./store-context.ts";
 
 export interface PlanOptions extends Context, BackupSelection {
   readonly unreachable?: readonly FailedAccount[] | undefined;
+  /** Also read the last backed-up messages of each changed stream, to detect other messages under their sequences. */
+  readonly comparesEnds?: boolean | undefined;
 }
 
 export interface PlannedStream {
@@ -61,8 +63,8 @@ export interface BackupPlan {
 const concurrency = 8;
 
 /**
- * Predicts a backup from the stream states alone. It reads no messages and changes nothing, so it cannot detect
- * different messages under the same sequences. Throws the errors of `backupToRepository`.
+ * Predicts a backup from the stream states, and changes nothing. Without `comparesEnds` it reads no messages, so it
+ * cannot detect different messages under the same sequences. Throws the errors of `backupToRepository`.
  */
 export async function planBackup(
   repository: Repository,
@@ -82,7 +84,8 @@ export async function planBackup(
     observation: AccountObservation,
   ): Promise<readonly StreamEntry[]> =>
     restores.findLostStreams(missing, (entry) => deletions.confirm(entry, observation));
-  const context = { repository, damaged, restores, deletions, now, expectPurges: options.expectPurges ?? [] };
+  const { signal, comparesEnds, expectPurges = [] } = options;
+  const context = { repository, damaged, restores, deletions, now, signal, comparesEnds, expectPurges };
 
   const unexpected: Unexpected[] = [];
   const visited = await runAccounts.visit(known, options, async (accountSession) => {
@@ -130,7 +133,8 @@ interface StreamPlan extends Pick<PlannedStream, "how" | "newMessages"> {
 }
 
 async function planStream(
-  context: Pick<StoreContext, "repository" | "damaged" | "expectPurges" | "restores" | "deletions" | "now">,
+  context: Pick<StoreContext, "repository" | "damaged" | "expectPurges" | "restores" | "deletions" | "now" | "signal"> &
+    Pick<PlanOptions, "comparesEnds">,
   { session }: NamedSession,
   listed: StreamInfo,
   lastEntry: StreamEntry | undefined,
@@ -150,10 +154,12 @@ async function planStream(
   if (intact?.isWhole && isUnchanged) return { how: "unchanged", newMessages: 0 };
   if (!lastEntry || !lastRecord) return { how: "whole", newMessages: state.messages };
 
-  // Set if the stream was rolled back or recreated, and now ends before its last backup.
-  const reason = otherStream(lastRecord, info);
-  const exact = await exactState(session, observed, { known: lastRecord, now });
   const accountContext = { ...context, session };
+  // Set if the stream was rolled back or recreated.
+  const reason = context.comparesEnds
+    ? (await compareEnd(accountContext, lastRecord, info)).other
+    : otherStream(lastRecord, info);
+  const exact = await exactState(session, observed, { known: lastRecord, now });
   const last = { entry: lastEntry, record: lastRecord };
 
   if (reason !== undefined) {

@@ -6,7 +6,7 @@ import { suggested } from "../../hints/shell-command.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
 import type { Removal } from "../../maintenance/sites/change-site.ts";
 import type { SiteRow } from "../../maintenance/sites/list-sites.ts";
-import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
+import { countText, formatBytes, groupDigits, nameList, shortNameList } from "../../text/text.ts";
 import { confirm } from "../confirm.ts";
 import { addConnectionOptions, systemFlags } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -131,7 +131,7 @@ function registerMove(parent: Command): void {
         validate: () => checkSiteFlags(command),
         call: (context) => move(context, site, { ...flags, dryRun }),
         renderer: {
-          text: ({ servers, replaced, setAside, stillAside, unmerged }) => {
+          text: ({ servers, replaced, setAside, stillAside, unrestorable, unmerged }) => {
             printText(`${dryRun ? "Would move" : "Moved"} site ${site} to ${servers}.\n`);
             if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} remain in the repository.\n`);
             if (setAside > 0) {
@@ -139,6 +139,7 @@ function registerMove(parent: Command): void {
                 `${dryRun ? "Would set" : "Set"} aside ${countText(setAside, "snapshot")} of ${site} taken from other servers. Undo ignores set-aside snapshots, but you can still list them and restore them by ID.\n`,
               );
             }
+            if (unrestorable.length > 0) warnOnce(unrestorableText(unrestorable));
             printSetAside(unmerged);
             if (stillAside) warnOnce(stillAsideText(site, stillAside));
             if (!dryRun && (stillAside || replaced.length + setAside > 0))
@@ -158,6 +159,9 @@ function registerMove(parent: Command): void {
       }),
   );
 }
+
+const unrestorableText = (streams: readonly string[]): string =>
+  `messages of ${shortNameList(streams)} that are only in the old servers' continuous backup cannot be restored after the move`;
 
 const stillAsideText = (site: string, id: string): string =>
   `backups of these servers were set aside by an earlier move and remain set aside. They are ignored by undo and by data loss detection for site ${site}. ${suggest(hintWith`To inspect the most recent one, run: ${suggested`relight show ${id}`}`)}`;

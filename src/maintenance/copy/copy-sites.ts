@@ -186,6 +186,7 @@ function updatedCopy(copy: KnownSite, original: KnownSite): KnownSite {
     movedAt,
     ended: end,
     successor,
+    takeover: original.takeover,
     question,
     isDormant,
     isConfirmed,

@@ -401,9 +401,15 @@ export class FactReader {
     const isStandingKnown = quiet?.maySitesDiffer === false && last?.standing.questions.length === 0;
     const standing = isStandingKnown ? last.standing : await this.#standing.read();
     const spans = standing.site?.setAside?.filter(({ isReleased }) => !isReleased) ?? [];
+    const takeovers = standing.others?.flatMap(({ takeover, version }) => (takeover ? version : []));
     const setAside = await once<readonly SetAsideBackup[]>(
-      // A merge or a `forget` can end them.
-      JSON.stringify([spans, reports.findLast(({ kind }) => kind === restoreKind)?.id, snapshots.at(-1)?.id]),
+      // A merge, a release or a `forget` can end them.
+      JSON.stringify([
+        spans,
+        takeovers,
+        reports.findLast(({ kind }) => kind === restoreKind)?.id,
+        snapshots.at(-1)?.id,
+      ]),
       () => readSetAsideBackups(repository, standing.site),
     );
     const unexpected = await findingsOfRuns(snapshots, streams, (place) =>

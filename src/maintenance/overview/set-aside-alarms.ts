@@ -12,9 +12,10 @@ export function setAsideAlarms({ setAside = [], newest }: RepositoryFacts): read
   const groups = Map.groupBy(setAside.filter(isCovered), ({ snapshot, account }) => `${snapshot} ${account}`);
   return [...groups.values()].flatMap((backups) =>
     backups.map((backup): DraftAlarm => {
-      const { account, stream, snapshot, takenAt, since } = backup;
+      const { account, stream, snapshot, takenAt, since, sites } = backup;
       const { recover, accept } = setAsideRemedy(backup, backups);
       const cause = `a site move set aside snapshot ${snapshot}`;
+      const origin = sites ? `were backed up in site ${sites.from}` : "other servers stored";
       return {
         id: `set-aside ${keyOf(backup)} ${snapshot}`,
         kind: "set-aside",
@@ -22,7 +23,7 @@ export function setAsideAlarms({ setAside = [], newest }: RepositoryFacts): read
         stream,
         since,
         until: null,
-        text: `${keyOf(backup)} may lack acknowledged messages that other servers stored until ${timeText(takenAt)}. Cause: ${cause}`,
+        text: `${keyOf(backup)} may lack acknowledged messages that ${origin} until ${timeText(takenAt)}. Cause: ${cause}`,
         cause,
         hint: hintWith`Merge the messages into the site with \`${recover}\`. If the site does not need them, clear the alarm with \`${accept}\`.`,
       };

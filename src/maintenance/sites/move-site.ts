@@ -9,17 +9,18 @@ import { ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { type SeenServer, serversText } from "../../jetstream/seen-server.ts";
 import { currentServers, isStillThere, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
+import { withFollowed } from "../../repository/log/latest-followed.ts";
 import { listLog } from "../../repository/log/log-names.ts";
 import { readSetAsideBackups, type SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { siteNamed } from "../../repository/sites/pick-sites.ts";
 import { hasBackups, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { findSiteClaim } from "../../repository/sites/site-questions.ts";
-import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, lastRuns, latestEntries, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
 import { wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { SetAside } from "../../repository/store/set-aside.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import { nameList } from "../../text/text.ts";
+import { nameList, shortNameList } from "../../text/text.ts";
 import { dismissClaims } from "./keep-site.ts";
 import { noteSiteChange } from "./note-site-change.ts";
 
@@ -41,6 +42,8 @@ export interface MovedSite {
   readonly setAside: number;
   /** The id of the newest snapshot of these servers that an earlier move has set aside. This move does not undo that. */
   readonly stillAside: string | undefined;
+  /** The streams whose continuous backup has messages that are in no snapshot, and so are lost when that is set aside. */
+  readonly unrestorable: readonly string[];
   /** The set-aside backups that may have messages which the site lacks. Empty in a dry run. */
   readonly unmerged: readonly SetAsideBackup[];
 }
@@ -74,10 +77,11 @@ export async function moveSite(context: Context, repository: Repository, request
     replaced: holders.filter((_, at) => has[at]).map((one) => one.name),
     setAside: (await repository.ofSite(site).snapshots()).filter(({ time }) => time.toISOString() >= asideFrom).length,
     stillAside: await newestSetAside(repository.ofSite(site), plan.servers),
+    unrestorable: plan.asideFrom ? await findFollowedOnly(repository.ofSite(site), plan.asideFrom) : [],
   };
   if (dryRun) return { ...moved, unmerged: [] };
-  const doubt = await doubtOf(repository, plan);
-  if (doubt) await agree(doubt);
+  const doubts = [await doubtOf(repository, plan), unrestorableText(moved.unrestorable)].filter(Boolean);
+  if (doubts.length > 0) await agree(doubts.join("\n"));
   await withSites(repository, async (sites) => move(context, repository, sites, await planOf(sites)));
   await noteSiteChange(repository, [site], `Moved site ${name} to ${moved.servers}`);
   return { ...moved, unmerged: await readSetAsideBackups(repository, siteNamed(await readSites(repository), name)) };
@@ -138,6 +142,20 @@ async function findRunningPeers(site: KnownSite, live: LiveSite): Promise<readon
   return peers.filter(({ id }) => running.includes(id));
 }
 
+/** The streams with messages from after `since` that only the follower's log has. No id selects those. */
+async function findFollowedOnly(repository: Repository, since: string): Promise<readonly string[]> {
+  const backups = await latestEntries(repository);
+  return [...(await withFollowed(repository, backups))].flatMap(([key, { takenAt, lastSequence }]) =>
+    takenAt >= since && lastSequence > (backups.get(key)?.lastSequence ?? 0) ? key : [],
+  );
+}
+
+/** Undefined without streams. Pure. */
+function unrestorableText(streams: readonly string[]): string | undefined {
+  if (streams.length === 0) return undefined;
+  return `The continuous backup of ${shortNameList(streams)} has messages that are in no snapshot, and cannot be restored after the move. To keep them, first back up the old servers, or merge \`latest\` into the new ones.`;
+}
+
 async function newestSetAside(repository: Repository, servers: readonly SeenServer[]): Promise<string | undefined> {
   for (const name of (await repository.setAsideSnapshots()).toReversed()) {
     const snapshot = await repository.withSetAside.readSnapshot(name).catch(ignoring("REPOSITORY_DAMAGED"));
@@ -192,6 +210,7 @@ async function move(context: Context, repository: Repository, sites: readonly Kn
     movedAt: since,
     ended: undefined,
     successor: undefined,
+    takeover: undefined,
     isDormant: undefined,
     question: undefined,
   };

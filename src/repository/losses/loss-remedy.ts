@@ -66,12 +66,16 @@ export function noticeRemedy(notice: Pick<StreamNotice, "account" | "stream" | "
 }
 
 /** `together`: the streams of its snapshot and account that one merge restores. Pure. */
-export function setAsideRemedy({ account, snapshot }: SetAsideBackup, together: readonly SetAsideBackup[]): LossRemedy {
+export function setAsideRemedy(backup: SetAsideBackup, together: readonly SetAsideBackup[]): LossRemedy {
+  const { account, snapshot, sites } = backup;
+  const origin = sites ? [Flag.site, sites.from] : [];
+  const route = sites ? [...origin, Flag.toSite, sites.to] : [];
   const streams = together.length > maxNamed ? [`${account}/*`] : together.map(keyOf);
+  const merge = suggested`relight restore ${snapshot} ${streams} --if-exists merge`;
   return {
-    recover: [action("recover", account, suggested`relight restore ${snapshot} ${streams} --if-exists merge`)],
-    accept: action("accept", account, suggested`relight release ${snapshot}`),
-    inspect: action("inspect", account, suggested`relight show ${snapshot}`),
+    recover: [action("recover", account, withFlags(merge, route))],
+    accept: action("accept", account, withFlags(suggested`relight release ${snapshot}`, origin)),
+    inspect: action("inspect", account, withFlags(suggested`relight show ${snapshot}`, origin)),
   };
 }
 

@@ -201,7 +201,12 @@ async function resolveSiteConflict(installation: Installation): Promise<void> {
   installation.isOver = true;
   installation.note("site-move");
   await agent?.stop();
+  await purgeInConflict(installation);
   const moved = await relight.run([...move, "--yes"]);
+  if (moved.code === 0 && (await relight.run(["status"], { isQuiet: true })).code === 0) {
+    const text = "the status is green after a site move, before any backup has compared the servers";
+    installation.report([{ invariant: 2, code: "missing-silently", text }]);
+  }
   await relight.run(["backup", "--allow-empty"]);
   await mergeSetAside(installation);
   const status = await readStatus(installation);
@@ -212,6 +217,18 @@ async function resolveSiteConflict(installation: Installation): Promise<void> {
       judgeStream(installation, { key, ledger, status, rows: currentRows(installation, status) }),
       key,
     );
+}
+
+/** The messages that the stream got on the returned disk are then only in the backups of the site that the move ends. */
+async function purgeInConflict(installation: Installation): Promise<void> {
+  const { purgesInConflict: key = "", parts } = installation;
+  const ledger = installation.ledgers.get(key);
+  if (!ledger?.view) return;
+  await parts.relight.run(["backup", "--allow-empty"]);
+  ledger.backedUp();
+  await parts.application.request(ledger.spec, "PURGE");
+  installation.note("purge", key);
+  await installation.observe((spec) => streamKey(spec) === key);
 }
 
 /** Runs the merges that the warnings about set-aside snapshots print. They must end those warnings. */

@@ -149,8 +149,8 @@ export interface RepeatedAccident {
 export type BackupPhase = "reading" | "commit";
 
 export type RelightStep =
-  /** With `stream`, only that stream is backed up. */
-  | { readonly do: "backup"; readonly stream?: string }
+  /** With `stream`, only that stream is backed up. `purgesInConflict` is purged if the backup finds a site conflict. */
+  | { readonly do: "backup"; readonly stream?: string; readonly purgesInConflict?: string }
   /** A backup begins, and waits until "end-slow-backup". The backups in between overlap it. */
   | { readonly do: "start-slow-backup"; readonly waitsBefore: BackupPhase }
   | { readonly do: "end-slow-backup" }

@@ -68,6 +68,8 @@ export class Installation {
   standingLosses: { readonly ids: ReadonlySet<string>; readonly judgedNotifications: number } | undefined;
   /** The site has been moved, after which the oracle no longer knows the repository's snapshots. */
   isOver = false;
+  /** The stream that is purged between the backup that finds a site conflict and the move. */
+  purgesInConflict: string | undefined;
   /** Only traffic and small removals have happened since the last backup of all streams. */
   isCalm = false;
   /** By stream key: the messages that the next backup must report as removed, or as skipped by a consumer. */

@@ -160,6 +160,7 @@ function playStep(installation: Installation, step: Step): Promise<void> {
     case "copy-disks":
       return playRoutineStep(installation, step);
     case "backup":
+      installation.purgesInConflict = step.purgesInConflict;
       return backUp(installation, step.stream);
     case "start-slow-backup":
       return startSlowBackup(installation, step.waitsBefore);

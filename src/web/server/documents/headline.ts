@@ -29,6 +29,8 @@ export interface HeadlineFacts {
   readonly unseen?: readonly { readonly name: string; readonly isTold: boolean }[];
   /** Streams that the last backup reached but had no safe way to read, and that no alarm is about. */
   readonly refused?: readonly { readonly name: string; readonly text: string; readonly hint: string }[];
+  /** Streams whose last backup is from before `site move`, so that nothing has compared the new servers with it. */
+  readonly uncompared?: readonly string[];
   /** Names in `include` that match no known stream. */
   readonly unmatched?: readonly string[];
   /** Streams of restores that have not ended, and that no alarm is about. Only the servers know whether those are alive. */
@@ -54,11 +56,12 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     unseen = [],
     refused = [],
     unmatched = [],
+    uncompared = [],
     clusterFaults = [],
   } = facts;
   if (facts.isUnreadable) return [unreadableTitle, "The status shown may be out of date."];
   const [worst] = alarms;
-  const isWhole = !facts.outage && [withoutBackup, stopped, unseen, refused, unmatched].flat().length === 0;
+  const isWhole = !facts.outage && [withoutBackup, stopped, unseen, refused, unmatched, uncompared].flat().length === 0;
   if (!worst && !total && isWhole) {
     return deleted > 0
       ? [
@@ -72,7 +75,11 @@ export function headline(facts: HeadlineFacts): readonly string[] {
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
     ...clusterFaults.map(({ title }) => title),
-    ...[...outageNotices(facts), ...refusalNotices(facts)].flatMap(({ title, text, hint }) => [title, text, hint]),
+    ...[...outageNotices(facts), ...moveNotices(facts), ...refusalNotices(facts)].flatMap(({ title, text, hint }) => [
+      title,
+      text,
+      hint,
+    ]),
     ...coverageNotices(facts).flatMap(({ title, text }) => (text ? [title, text] : [title])),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
     ...(total && !totalCaveat(facts) ? costOf(total, now) : []),
@@ -88,6 +95,7 @@ export const listNotices = (facts: HeadlineFacts): readonly Notice[] =>
     : [
         ...(facts.clusterFaults ?? []),
         ...outageNotices(facts),
+        ...moveNotices(facts),
         ...refusalNotices(facts),
         ...coverageNotices(facts),
         ...restoreNotices(facts),
@@ -108,6 +116,17 @@ function outageNotices({ outage }: HeadlineFacts): readonly (Notice & { readonly
       title: "NATS is unreachable.",
       text: `No server has responded to the agent since ${timeText(outage.since)}. Cause: ${outage.cause}.`,
       hint: "Check the servers and the network. Backups will resume automatically.",
+    },
+  ];
+}
+
+function moveNotices({ uncompared = [] }: HeadlineFacts): readonly (Notice & { readonly text: string })[] {
+  if (uncompared.length === 0) return [];
+  return [
+    {
+      title: `${counted(uncompared.length, "stream has", "streams have")} not been backed up since the site moved.`,
+      text: `Not checked for data loss: ${shortNameList(uncompared)}.`,
+      hint: "Run a backup, or wait for the next scheduled one.",
     },
   ];
 }

@@ -6,10 +6,11 @@ import { alarmsOf, notesOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
 import { streamsWithoutBackup, unmatchedIncludes } from "../../../maintenance/overview/new-streams.ts";
-import { overviewOf } from "../../../maintenance/overview/overview.ts";
+import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
 import { isDamageRepaired, knownDamage } from "../../../maintenance/overview/present-damage.ts";
 import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-alarms.ts";
 import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts";
+import { operatorMoveTime } from "../../../repository/known-site.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { shardText } from "../../../repository/snapshots/shard.ts";
 import { isUnlisted } from "../../../repository/snapshots/snapshot.ts";
@@ -71,8 +72,9 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const [worst] = alarms;
   const retired = worst || trouble ? undefined : facts.standing?.retired;
   const unmatched = unmatchedIncludes(facts);
-  const isWhole =
-    total !== null && !outage && [withoutBackup, stopped, unseen, refused, unmatched, faults].flat().length === 0;
+  const uncompared = labelStreams(facts, streamsBeforeMove(facts, overview));
+  const gaps = [withoutBackup, stopped, unseen, refused, unmatched, uncompared, faults].flat();
+  const isWhole = total !== null && !outage && gaps.length === 0;
   const stateWithoutAlarms = isWhole || retired ? "safe" : "late";
   const headlineFacts: HeadlineFacts = {
     now,
@@ -85,6 +87,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     unseen,
     refused,
     unmatched,
+    uncompared,
     safe: streams.filter(({ state, isPresent }) => state === "safe" && isPresent).length,
     deleted: streams.length - (total?.streams ?? 0),
     mayNotRestore: mayNotRestore(facts, alarms),
@@ -114,6 +117,15 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     lastDrillAt: newestTime([...facts.drills.values()].map(({ lastAt }) => lastAt)) || null,
     state: trouble ? "wrong" : (worst?.state ?? stateWithoutAlarms),
   };
+}
+
+/** The streams that have had no backup since the operator moved the site. */
+function streamsBeforeMove({ standing, streams }: RepositoryFacts, overview: RepositoryOverview) {
+  const movedAt = standing?.site && operatorMoveTime(standing.site);
+  if (!movedAt || standing.retired) return [];
+  // Only snapshots count, because a follower of the old servers writes for a few more seconds.
+  const outdated = new Set(streams.filter(({ takenAt }) => takenAt < movedAt).map(keyOf));
+  return overview.streams.filter((row) => row.isPresent && outdated.has(keyOf(row)));
 }
 
 /** Whether the last backup of an account could not list its streams, so that some may have no backup. */
