@@ -5,7 +5,7 @@
 //   --replay FILE          a saved history instead. May be repeated
 //   --build DIRECTORY      another checkout, after `npm run build` there
 //   --focus upgrade        short histories of one recovery. upgrade: in a cluster of two versions. traffic: under load
-//   --focus losses         short histories of two or three accidents on one stream, on a single server without an agent
+//   --focus losses         short histories of three to five accidents on one stream, on a single server without an agent
 //   --focus findings       short histories around trims, small removals, lowered limits and skipping consumers
 //   --topology leaf        single, cluster or leaf
 //   --mode agent           agent or cron

@@ -18,6 +18,7 @@ import {
   streamKey,
 } from "./history.ts";
 import { withHazards } from "./plan-recovery.ts";
+import { planSeries } from "./plan-series.ts";
 
 export interface PlanOptions {
   readonly topology?: Setup["topology"] | undefined;
@@ -26,7 +27,7 @@ export interface PlanOptions {
   readonly isRoutine?: boolean | undefined;
   /** Plans no traffic or election during commands, no postponed jobs and no deleted messages. */
   readonly isQuiet?: boolean | undefined;
-  /** Plans a series of accidents on one stream, and no routine events around it. */
+  /** Plans a long series of accidents on one stream, and no routine events around it. */
   readonly isSeriesOnly?: boolean | undefined;
   /** Plans about twenty steps around the small accidents and trims, and no series or overlap. */
   readonly isShort?: boolean | undefined;
@@ -50,10 +51,11 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const repeat = (step: Step): Step => (step.do === "recover" && isRepeated() ? { ...step, isRepeated: true } : step);
   const repeated = paired.map(repeat);
   const hasSeries = options.isSeriesOnly || (!options.isRoutine && dice.chance(35));
+  const series = hasSeries ? planSeries(dice, setup, { isLong: options.isSeriesOnly }) : [];
   const history = {
     origin: `${seed}/${number}`,
     setup,
-    steps: hasSeries ? withAccidentSeries(dice, setup, repeated) : repeated,
+    steps: series.length > 0 ? withInserted(dice, repeated, series) : repeated,
   };
   const planned = isQuiet ? history : withHazards(history);
   // Dice of their own keep the other steps of a seed as they are.
@@ -149,37 +151,6 @@ function withRepeatedAccident(dice: Dice, history: History): History {
     via: dice.pick(["undo", "merge"] as const),
   };
   return { ...history, steps: steps.toSpliced(steps.findIndex(({ do: action }) => action === "backup") + 1, 0, step) };
-}
-
-/**
- * Lets two or three accidents hit one stream before a recovery. A rollback revives what workers or a limit removed since
- * the copy of the disks, so the live stream can have messages from before those of its last backup.
- */
-function withAccidentSeries(dice: Dice, { streams, topology }: Setup, steps: readonly Step[]): readonly Step[] {
-  const candidates = streams.filter((stream) => !isBucket(stream) && !isCopy(stream) && !stream.isLarge);
-  if (candidates.length === 0) return steps;
-  const spec = dice.pick(candidates);
-  const stream = streamKey(spec);
-  const mayKeepSome = spec.kind === "limits" && keepsEveryMessage(spec);
-  const removals: Step[] = [
-    { do: "purge", stream },
-    { do: "delete", stream },
-    ...(mayKeepSome ? [{ do: "purge", stream, keep: 4 } as const] : []),
-  ];
-  const start: Step = { do: "start-application" };
-  const use = (): Step[] => [
-    { do: "publish", stream, count: dice.between(5, 35) },
-    ...(dice.chance(50) ? [{ do: "work", stream, pick: dice.between(0, 11), count: 10 } as const] : []),
-  ];
-  const accident = (): Step[] => {
-    const isRollback = topology !== "cluster" && dice.chance(50);
-    const before: Step[] = isRollback ? [{ do: "copy-disks" }, start, ...use()] : [];
-    const blow: Step = isRollback ? { do: "rollback" } : dice.pick(removals);
-    return [...before, { do: "backup" }, blow, start, ...(dice.chance(80) ? use() : [])];
-  };
-  const accidents = Array.from({ length: dice.pick([2, 2, 3]) }, accident).flat();
-  const recovery: Step = { do: "recover", via: dice.pick(["alarms", "undo", "merge", "snapshot"] as const) };
-  return withInserted(dice, steps, [start, ...use(), ...accidents, { do: "backup" }, recovery]);
 }
 
 /** Inserts steps after a backup, unless the history would get too long. */
