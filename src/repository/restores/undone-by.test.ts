@@ -2,28 +2,15 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { entryOf, hoursAgo } from "../../../test/support/plain-catalogue.ts";
 import { RelightError } from "../../errors.ts";
-import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import type { Repository } from "../repository.ts";
 import { undoneBy } from "./undone-by.ts";
 
 type Restored = Parameters<typeof undoneBy>[2];
 
-const firstTime = "2026-03-01T00:00:00.000000002Z";
-const lastTime = "2026-03-02T00:00:00.000000002Z";
 const placeIn = (pack: string): PiecePlace => ({ pack, offset: 0, length: 1 });
 
-/** Eight messages, from 11 to 20. */
-const record = (age: number, fields: object = {}) => ({
-  takenAt: hoursAgo(age),
-  live: SequenceRanges.from([
-    [11, 14],
-    [17, 20],
-  ]),
-  state: { first_ts: firstTime, last_ts: lastTime },
-  before: [],
-  ...fields,
-});
+const record = (age: number, fields: object = {}) => ({ takenAt: hoursAgo(age), before: [], ...fields });
 
 /** Stored 4 hours ago and unchanged an hour later. The backups before its losses are as much older than their entries. */
 const entry = entryOf("ORDERS", 3, { record: placeIn("last"), beforeLosses: [hoursAgo(6), hoursAgo(9)] });
@@ -32,8 +19,6 @@ const before = [
   { takenAt: hoursAgo(10), record: placeIn("older") },
 ];
 const records = { last: record(4, { before }), newer: record(7), older: record(10) };
-const empty = { messages: 0, lastSequence: 0, lastTime };
-const whole = { messages: 8, firstSequence: 11, firstTime, lastSequence: 20, lastTime };
 
 /** The ages of the backups that are back. An error stands for a record that cannot be read. */
 async function undone(restored: Partial<Restored>, changed: Record<string, object> = {}): Promise<readonly number[]> {
@@ -43,7 +28,7 @@ async function undone(restored: Partial<Restored>, changed: Record<string, objec
     return found;
   };
   const repository = { readRecord } as unknown as Repository;
-  const times = await undoneBy(repository, entry, { action: "merge", backups: [], after: empty, ...restored });
+  const times = await undoneBy(repository, entry, { backups: [], ...restored });
   return times.map((time) => (Date.parse(hoursAgo(0)) - Date.parse(time)) / 3_600_000);
 }
 
@@ -57,10 +42,11 @@ describe("RP-80, RP-82: the losses that a restore undoes", () => {
   });
 
   it("RP-85: go by the comparison with each backup, whatever else speaks for it", async () => {
-    const all = { backups: [3, 6, 9].map(hoursAgo), after: whole };
+    const all = { backups: [3, 6, 9].map(hoursAgo) };
     const compared = (age: number, missing: number | null) => ({ backups: [hoursAgo(age)], missing });
     assert.deepEqual(await undone({ compared: [compared(3, 1), compared(6, 0)] }), [6, 7]);
     assert.deepEqual(await undone({ ...all, compared: [compared(3, 1), compared(9, null)] }), [6, 7]);
+    assert.deepEqual(await undone({ compared: [compared(6, 0), compared(7, 1)] }), []);
   });
 
   it("are none whose record is damaged, and a store that fails is an error", async () => {
@@ -68,38 +54,5 @@ describe("RP-80, RP-82: the losses that a restore undoes", () => {
     assert.deepEqual(await undone(all, { last: new RelightError("OBJECT_MISSING", "") }), []);
     assert.deepEqual(await undone(all, { newer: new RelightError("REPOSITORY_DAMAGED", "") }), [3, 4, 9, 10]);
     await assert.rejects(undone(all, { older: new RelightError("STORE_FAILED", "") }), { code: "STORE_FAILED" });
-  });
-
-  const spans: readonly (readonly [string, boolean, Partial<Restored["after"]>])[] = [
-    ["exactly its messages", true, {}],
-    ["one message less", false, { messages: 7 }],
-    ["two more before it", true, { firstSequence: 9, messages: 10, firstTime: "2026-02-01T00:00:00Z" }],
-    ["two more before it and one less in it", false, { firstSequence: 9, messages: 9 }],
-    ["two more after it", true, { lastSequence: 22, messages: 10, lastTime: "2026-03-03T00:00:00Z" }],
-    ["two more after it and one less in it", false, { lastSequence: 22, messages: 9 }],
-    ["a later first sequence", false, { firstSequence: 12, messages: 9 }],
-    ["an earlier last sequence", false, { lastSequence: 19, messages: 9 }],
-    ["a later first time", false, { firstTime: "2026-03-01T00:00:00.000000003Z" }],
-    ["an earlier last time", false, { lastTime: "2026-03-02T00:00:00.000000001Z" }],
-    ["the same times in another zone", true, { firstTime: "2026-03-01T01:00:00.000000002+01:00" }],
-    ["an unknown first sequence", false, { firstSequence: undefined }],
-    ["an unknown first time", false, { firstTime: undefined }],
-    ["an unknown last time", false, { lastTime: "" }],
-  ];
-  for (const [what, isBack, after] of spans) {
-    it(`${isBack ? "include" : "leave out"} a backup that was not compared, if the stream has ${what}`, async () => {
-      assert.deepEqual(await undone({ after: { ...whole, ...after } }, { last: record(3) }), isBack ? [3] : []);
-    });
-  }
-
-  it("are judged by the span of each backup's own record", async () => {
-    const newer = record(7, { live: SequenceRanges.from([[1, 8]]) });
-    assert.deepEqual(await undone({ after: whole }, { newer }), [3, 4, 9, 10]);
-  });
-
-  it("do not follow from the span if messages were published again, or the backup has none", async () => {
-    for (const action of ["keys", "append"]) assert.deepEqual(await undone({ action, after: whole }), []);
-    const last = record(3, { live: new SequenceRanges() });
-    assert.deepEqual(await undone({ after: { ...whole, firstSequence: 0, messages: 21 } }, { last }), []);
   });
 });

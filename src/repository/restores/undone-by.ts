@@ -1,4 +1,3 @@
-import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import type { Repository } from "../repository.ts";
 import { isDamage } from "../snapshots/latest-entries.ts";
@@ -7,16 +6,8 @@ import { backupsBeforeLosses, type StreamRecord } from "../snapshots/stream-reco
 
 /** The fields of `RestoredStream` that are needed here. */
 interface Restored {
-  readonly action: string;
   readonly backups: readonly string[];
   readonly compared?: readonly { readonly backups: readonly string[]; readonly missing: number | null }[] | undefined;
-  readonly after: {
-    readonly messages: number;
-    readonly firstSequence?: number | undefined;
-    readonly firstTime?: string | undefined;
-    readonly lastSequence: number;
-    readonly lastTime: string;
-  };
 }
 
 /**
@@ -40,38 +31,16 @@ export async function undoneBy(repository: Repository, entry: StreamEntry, resto
     // Runs reuse the record of an unchanged stream, so every time from the record's to the entry's means this backup.
     const isTimeOfBackup = (time: string): boolean =>
       (record.takenAt <= time && time <= backup.takenAt) || time === backup.purge?.followedAt;
-    if (isFullyRestored(record, isTimeOfBackup, restored)) undone.push(backup.takenAt, record.takenAt);
+    if (isFullyRestored(restored, isTimeOfBackup)) undone.push(backup.takenAt, record.takenAt);
   }
   return [...new Set(undone)];
 }
 
-/** Uses the strongest evidence available: a comparison, then the restore's sources, then the stream's counters. */
-function isFullyRestored(record: StreamRecord, isTimeOfBackup: (time: string) => boolean, restored: Restored): boolean {
-  const comparison = restored.compared?.find(({ backups }) => backups.some(isTimeOfBackup));
-  if (comparison) return comparison.missing === 0;
-  return restored.backups.some(isTimeOfBackup) || spansBackup(restored, record);
-}
-
-/** Whether the restored stream covers the backup's sequences and times, and has enough messages in that range. */
-function spansBackup({ action, after }: Restored, { live: backedUp, state }: StreamRecord): boolean {
-  // Republished messages get new sequences, so the counters prove nothing.
-  const isRepublished = action === "keys" || action === "append";
-  if (isRepublished || backedUp.count === 0) return false;
-
-  const { firstSequence = Number.POSITIVE_INFINITY, firstTime = "", lastSequence, lastTime, messages } = after;
-  const spansSequences = firstSequence <= backedUp.first && backedUp.last <= lastSequence;
-  if (!spansSequences) return false;
-  const spansTimes = isAtOrBefore(firstTime, state.first_ts) && isAtOrBefore(state.last_ts, lastTime);
-  if (!spansTimes) return false;
-
-  const maxMessagesBefore = backedUp.first - firstSequence;
-  const maxMessagesAfter = lastSequence - backedUp.last;
-  return messages - maxMessagesBefore - maxMessagesAfter >= backedUp.count;
-}
-
-/** False if either time is invalid. */
-function isAtOrBefore(time: string, limit: string): boolean {
-  const timeNs = parseRfc3339(time);
-  const limitNs = parseRfc3339(limit);
-  return timeNs !== undefined && limitNs !== undefined && timeNs <= limitNs;
+/**
+ * A comparison takes precedence over the list of restored backups. The stream's counters are no evidence: after a
+ * rollback, other messages have the backup's sequences and fill its period.
+ */
+function isFullyRestored({ backups, compared = [] }: Restored, isTimeOfBackup: (time: string) => boolean): boolean {
+  const comparisons = compared.filter((comparison) => comparison.backups.some(isTimeOfBackup));
+  return comparisons.length > 0 ? comparisons.every(({ missing }) => missing === 0) : backups.some(isTimeOfBackup);
 }
