@@ -15,7 +15,7 @@ import { targetStreams } from "../plan/target-streams.ts";
 import type { Missing } from "./count-missing.ts";
 import { findLosses, findReleasedDeletion, findTargetLosses, type KnownBackups, type Loss } from "./find-losses.ts";
 import { type LeftHistory, leftHistory, lossOfHistory } from "./left-history.ts";
-import { countLeftInBackup, type LeftInBackup } from "./left-in-backup.ts";
+import { countLeftInBackup, type LeftInBackup, sumLeft } from "./left-in-backup.ts";
 import { type ComparedLoss, LossComparer } from "./loss-comparer.ts";
 import { QueueLosses } from "./queue-losses.ts";
 import { hadLoss, reportLosses, type StreamFacts, withTargetLosses } from "./report-losses.ts";
@@ -127,11 +127,13 @@ export class LossCheck implements LossReview {
     const isWorthReporting = !this.#isConsumerUndo(ended) || report.onlyInBackup.length > 0;
     // The delivery of a backlog must not close another loss, even if max_age has passed for its messages.
     const records = this.#job.choices.missed ? [] : comparison.records;
+    const { isChecked, left } = comparison;
+    const mayLackMessages = left === undefined || sumLeft(left) > 0 || Boolean(ended.plan.merge?.consumed);
     return {
       report: isWorthReporting ? report : undefined,
       compared: this.#withLossTime(records, report),
-      // No record of a comparison keeps the loss of another site or account open.
-      isIncomplete: !origin.isLocal && lacksWantedData(report),
+      // No record of a comparison keeps a loss open that is of another site or account, or that could not be read.
+      isIncomplete: (!origin.isLocal && lacksWantedData(report)) || (!isChecked && mayLackMessages),
     };
   }
 

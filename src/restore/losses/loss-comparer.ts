@@ -57,11 +57,13 @@ export class LossComparer {
     const filterHasEnd = this.#filter?.before !== undefined || this.#filter?.lastSequence !== undefined;
     const isPart = this.#isPartialRestore();
     const leftCount = this.#left ? sumLeft(this.#left) : 0;
+    // The merge has counted these jobs as finished, but the loss may have taken them.
+    const hasSkippedJobs = Boolean(this.#ended.plan.merge?.consumed);
     // Each backup has its own history of a bucket, and needs its own command.
     const splitsRevisions = Boolean(this.#left?.revisions) && losses.filter(({ isRead }) => isRead).length > 1;
     return await Array.fromAsync(losses, async (loss): Promise<ComparedLoss> => {
       const isAfterChosenEnd = givenUpBackupTimes.includes(loss.backup) || (loss.isRead && filterHasEnd);
-      const isCounted = loss.isRead && this.#left !== undefined;
+      const isCounted = loss.isRead && this.#left !== undefined && !hasSkippedJobs;
       const verdict = classifyLoss({ isCounted, leftCount, isAfterChosenEnd, isPart });
       if (verdict === "incomplete" && splitsRevisions)
         return { ...loss, verdict: "compare", missing: await this.#countRevisions(loss) };
@@ -112,17 +114,15 @@ export class LossComparer {
     const backupTimes = [...new Set(times.filter((time) => time <= lastBackupTime))];
     if (!missing || missing.count === 0) return { backups: backupTimes, missing: 0 };
 
-    const tailFirstSequence = startOf(this.#ended.sources);
     // The next undo of a queue must not restore the jobs that workers have finished since this one.
-    const afterLeft = verdict === "incomplete" && !this.#left?.missing ? (this.#left?.lastSequence ?? 0) + 1 : 0;
-    const firstSequence = Math.max(tailFirstSequence, afterLeft);
-    const restoredSelection = firstSequence > 0 ? { ...this.#filter, firstSequence } : this.#filter;
+    const minFirstSequence = Math.max(startOf(this.#ended.sources), verdict === "incomplete" ? 1 : 0);
+    const part = this.#restoredPart(minFirstSequence);
     const tail = this.#omittedHistory?.tail;
     const isOnlyDamageMissing = isRead && this.#hasSkippedDamage() && !this.#hasOmittedReadableData();
     return {
       backups: backupTimes,
       missing: missing.count,
-      ...(isRead && { isPart: true, part: restoredSelection && toRestoredPart(restoredSelection) }),
+      ...(isRead && { isPart: true, part }),
       ...(isOnlyDamageMissing && { isSalvaged: true }),
       ...(isOfTail && tail && { isPart: true, tail }),
     };
@@ -179,7 +179,21 @@ export class LossComparer {
     if (!removesAcknowledged(config)) return [];
     // Only a merge keeps what earlier restores have written.
     const earlierParts = merge ? repositoryStates(backups).flatMap(({ restoredParts = [] }) => restoredParts) : [];
-    return isRead && this.#filter ? [...earlierParts, toRestoredPart(this.#filter)] : earlierParts;
+    const part = isRead && this.#filter && this.#restoredPart();
+    return part ? [...earlierParts, part] : earlierParts;
+  }
+
+  /**
+   * The selection of which this restore has stored every message: its filter, without what had no room. Undefined if
+   * it has neither a filter nor a start, or if it may have left out other messages.
+   */
+  #restoredPart(minFirstSequence = 0): RestoredPart | undefined {
+    const { missing = 0, lastSequence: lastWithoutRoom = 0 } = this.#left ?? {};
+    if (missing > 0 || this.#ended.plan.merge?.consumed) return undefined;
+    const afterLeft = lastWithoutRoom > 0 ? lastWithoutRoom + 1 : 0;
+    const firstSequence = Math.max(minFirstSequence, afterLeft, this.#filter?.firstSequence ?? 0);
+    const selection = firstSequence > 0 ? { ...this.#filter, firstSequence } : this.#filter;
+    return selection && toRestoredPart(selection);
   }
 
   #upToChosenEnd(): MessageSelection {

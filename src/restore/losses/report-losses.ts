@@ -364,7 +364,8 @@ function replaced({ plan: { leaving }, done, typedName }: StreamFacts): Part[] {
 function unclear(facts: StreamFacts): Part[] {
   const { state } = facts.source;
   const skipped = facts.plan.merge?.consumed ?? 0;
-  if (skipped === 0 && !state?.unclear) return [];
+  const isCountedByLoss = facts.losses.some(({ isRead, missing }) => isRead && missing?.count);
+  if ((skipped === 0 || isCountedByLoss) && !state?.unclear) return [];
   if (!state) return [{ reason: "unclear", count: skipped, command: restoreCommand(facts, null, "side-by-side") }];
   const readBackup = state.chosenAt ?? state.entry.takenAt;
   const backup = state.unclear?.backup ?? readBackup;

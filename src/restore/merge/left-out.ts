@@ -8,6 +8,7 @@ import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { RestoredPart } from "../../repository/restores/restore-records.ts";
 import type { Alignment } from "../../source/merge/align.ts";
+import { findTwins } from "../../source/merge/find-twins.ts";
 import { type History, readOnly } from "../../source/merge/history.ts";
 import { type LeftOut, selected } from "../../source/merge/merge-histories.ts";
 import { drain } from "../../source/read-edited.ts";
@@ -18,6 +19,12 @@ import { nanosecondsOf } from "./keys/plan-keys.ts";
 import { serverNow } from "./keys/prepare-keys.ts";
 import type { LiveHistory } from "./live-history.ts";
 
+interface BackupWithParts {
+  readonly history: History;
+  /** What earlier restores have brought back from it. */
+  readonly parts: readonly RestoredPart[];
+}
+
 export interface LackingMessages {
   readonly older: History;
   /** As `older` numbers them. */
@@ -25,8 +32,8 @@ export interface LackingMessages {
   readonly alignment: Alignment;
   readonly live: LiveHistory | undefined;
   readonly appends: KnownAppends | undefined;
-  /** What earlier restores have brought back from these backups. */
-  readonly parts: readonly RestoredPart[];
+  /** The backups in `older`, oldest first. */
+  readonly backups: readonly BackupWithParts[];
 }
 
 /** Finds the messages that the stream lacks, and has not lost. Throws what reading throws. */
@@ -43,11 +50,25 @@ export async function findOmittedMessages(
   ];
 }
 
-/** The jobs that a queue has got back from a restore of a part, and no longer has. */
+/**
+ * The jobs that a queue has got back from a restore of a part, and no longer has.
+ *
+ * A part describes only its own backup, and the newest backup that has a job decides. If the backup before a second
+ * purge has a restored job, that purge has taken it, and not a worker.
+ */
 async function findFinished(context: Context, given: LackingMessages): Promise<SequenceRanges> {
-  const { older, lacking, alignment, live, parts } = given;
+  const { older, lacking, alignment, live, backups } = given;
   const isSameQueue = live && removesAcknowledged(live.info.config) && alignment.relation === "continued";
-  return isSameQueue ? await inParts(context, older, lacking, parts) : new SequenceRanges();
+  const findLacking = async (history: History, sequences: SequenceRanges): Promise<SequenceRanges> =>
+    (await findTwins({ ...older, sequences: lacking }, { ...history, sequences }, { signal: context.signal })).present;
+  let finished = new SequenceRanges();
+  for (const { history, parts } of isSameQueue && lacking.count > 0 ? backups : []) {
+    const restored = await inParts(context, history, history.sequences, parts);
+    if (finished.count > 0)
+      finished = finished.difference(await findLacking(history, history.sequences.difference(restored)));
+    if (restored.count > 0) finished = finished.union(await findLacking(history, restored));
+  }
+  return finished;
 }
 
 /** The messages among some of a history that are in one of the parts. Throws what reading throws. */

@@ -197,7 +197,10 @@ async function findLostContent(
   // A restore by publishing gives messages new timestamps, and starts consumers at their ack floors.
   if (isConsumerUndo) return { ...emptyMerge(older), startsAtFloors: isPublished };
   // A point in time asks for everything that the stream had then, including parts that were restored before.
-  const parts = options.bucket?.to ? [] : repositoryStates(backups).flatMap(({ restoredParts = [] }) => restoredParts);
+  const backupsWithParts = (options.bucket?.to ? [] : steps.backups).map((history, index) => ({
+    history,
+    parts: repositoryStates(backups.slice(index, index + 1))[0]?.restoredParts ?? [],
+  }));
   const missed = hasSaved ? undefined : options.missed;
   // Appended messages get new timestamps, so those that max_age has removed can return.
   const limits = missed && options.append ? { ...config, max_age: 0 } : config;
@@ -213,7 +216,7 @@ async function findLostContent(
         alignment,
         live,
         appends,
-        parts,
+        backups: backupsWithParts,
       }),
     limits: { config: limits, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
     isRestored,
