@@ -3,6 +3,7 @@ import type { LossesInLog, Span } from "../../backup/loss/losses-in-log.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { LossStatusFinder } from "../../repository/losses/loss-status.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { MergeNote } from "../../repository/restores/merge-notes.ts";
 import type { RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
 import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
@@ -21,6 +22,10 @@ export interface Search {
   readonly log: LossesInLog;
   /** Whether the agent's configuration lists the stream under `expect_purges`. */
   readonly expectsPurges: (stream: StreamEntry) => Promise<boolean>;
+  /** The interrupted merges, by "ACCOUNT/STREAM". */
+  readonly unfinishedMerges: ReadonlyMap<string, MergeNote>;
+  /** Those whose stream accepts messages again without a restore. */
+  readonly repairedMerges: ReadonlyMap<string, MergeNote>;
 }
 
 /** The time of the backup that a followed state builds on, or else of the backup itself. Pure. */
