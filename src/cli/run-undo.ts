@@ -8,25 +8,21 @@ import { suggested } from "../hints/shell-command.ts";
 import { removesAcknowledged } from "../jetstream/limit-of.ts";
 import type { Session } from "../jetstream/session.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
-import {
-  type ConsumerAccident,
-  consumerAccidents,
-  consumerAccidentText,
-} from "../repository/losses/consumer-accident.ts";
+import { consumerAccidents, consumerAccidentText } from "../repository/losses/consumer-accident.ts";
 import type { ExpiredBacklog } from "../repository/losses/expired-backlogs.ts";
-import { openFindings } from "../repository/losses/open-findings.ts";
 import { readLossStatus } from "../repository/losses/read-loss-status.ts";
 import { readSetAsideBackups } from "../repository/losses/set-aside-backups.ts";
 import { unreleasedLosses } from "../repository/losses/unreleased-losses.ts";
 import { readTargets, streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
-import { readRestores, restoresSince } from "../repository/restores/restore-records.ts";
+import { readRestores } from "../repository/restores/restore-records.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
 import { observedAt, type StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { type Accident, accidentText, toldAccident } from "../restore/choose/accident.ts";
 import { limitsWithoutRoom } from "../restore/choose/choose-backups.ts";
 import { Accidents } from "../restore/choose/find-accidents.ts";
+import { readSkippingConsumers } from "../restore/choose/former-positions.ts";
 import type { UnprovenRemoval } from "../restore/choose/queue-purges.ts";
 import { RestoreLog } from "../restore/job/restore-log.ts";
 import type { StreamRestoreResult } from "../restore/job/restore-result.ts";
@@ -128,25 +124,6 @@ async function readBacklogs(repository: Repository): Promise<readonly ExpiredBac
   return entries.flatMap((entry) => (expectsPurges(entry) ? [] : statusOf(entry).backlogs));
 }
 
-/** The consumers of a stream with an open warning about skipped messages. Only their own undo delivers those. */
-async function readSkippingConsumers(repository: Repository, entry: StreamEntry): Promise<readonly ConsumerAccident[]> {
-  const last = (await latestEntries(repository)).get(keyOf(entry));
-  if (!last?.findings) return [];
-  const { account, stream } = last;
-  const restores = restoresSince(await readRestores(repository, { after: [last] }))(last);
-  return openFindings(last, restores)
-    .filter((finding) => finding.kind === "consumer")
-    .filter(({ skipped }) => skipped)
-    .map(({ consumer, cause, backupAt, skipped }) => ({
-      account,
-      stream,
-      consumer,
-      kind: cause,
-      backup: backupAt,
-      skipped,
-    }));
-}
-
 /** The flags of a site lead to every account, so a command has to name it. */
 const nameToType = ({ api }: Session, entry: Pick<StreamEntry, "account" | "stream">): string =>
   api.account === undefined ? entry.stream : keyOf(entry);
@@ -182,8 +159,8 @@ export async function undoStream(
   const { former = [] } = isIdle && !to ? await (await Accidents.open(repository, session)).ofConsumers(entry) : {};
   const isStreamRestored = consumer === undefined && results[0]?.status === "restored";
   const otherConsumers = isStreamRestored
-    ? // The undo has succeeded, so a failed read must not turn it into an error. The status has the warning too.
-      ((await readSkippingConsumers(repository, entry).catch(ignoring())) ?? [])
+    ? // The undo has succeeded, so a failed read must not turn it into an error.
+      await readSkippingConsumers(repository, entry).catch(ignoring())
     : consumerAccidents(entry, former);
   const nextTry = async (): Promise<NextTry | undefined> => {
     if (revision !== undefined) return undefined;
@@ -202,7 +179,7 @@ export async function undoStream(
     name,
     accidents: unproven?.reason === "consumers-changed" ? [unclearAccident(entry, unproven)] : accidents,
     unproven,
-    consumers: consumerAccident ? [consumerAccident] : otherConsumers,
+    consumers: consumerAccident ? [consumerAccident] : (otherConsumers ?? []),
     otherConsumers,
     backlogs: isIdle ? (await readBacklogs(repository)).filter((one) => keyOf(one) === keyOf(entry)) : [],
     results,

@@ -90,6 +90,8 @@ interface Summaries {
       readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];
       /** The consumers that have lost their positions. With `--consumer`: the one that is put back. */
       readonly consumers?: readonly ConsumerAccident[] | undefined;
+      /** Set if the repository could not be read after the undo, so that `consumers` may be incomplete. */
+      readonly consumers_unchecked?: true | undefined;
       readonly streams: readonly RestoreResultJson[];
       /** Set if the named queue was left unchanged because no purge is proven. The exit code is then 3. */
       readonly unproven?: UnprovenRemoval | undefined;

@@ -75,8 +75,11 @@ export interface UndoneStream extends StreamAccidents, WithFallback {
   readonly kind: "undone";
   /** The accident of the consumer that was named, or else `otherConsumers`. */
   readonly consumers: readonly ConsumerAccident[];
-  /** If nothing came back: the consumers that have lost their positions. */
-  readonly otherConsumers: readonly ConsumerAccident[];
+  /**
+   * The consumers that have lost their positions. After a restore, only those that have skipped messages, or undefined
+   * if they could not be read.
+   */
+  readonly otherConsumers: readonly ConsumerAccident[] | undefined;
   /** If nothing came back: the consumers that have missed messages because of a limit. */
   readonly backlogs: readonly ExpiredBacklog[];
   /** They were printed as they came. */
@@ -140,11 +143,12 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
 
 function undoJson(result: UndoResult) {
   if (result.kind === "undone") {
-    const { accidents, consumers, results, unproven } = result;
+    const { accidents, consumers, otherConsumers, results, unproven } = result;
     const streams = withSuggestions(results.map(restoreResultJson));
     return {
       accidents,
       consumers,
+      ...(!otherConsumers && { consumers_unchecked: true as const }),
       streams,
       unproven,
       ...fallbackJson(result),
@@ -271,7 +275,13 @@ function printUndone(undone: UndoneStream): void {
   if (undone.refusal) reportError(undone.refusal);
   if (undone.unproven) printUnprovenRemoval(undone.name, undone.unproven);
   else printLossSummary(report);
-  printConsumers(undone.otherConsumers.map((accident) => ({ name: undone.name, accident })));
+  if (undone.otherConsumers) printConsumers(undone.otherConsumers.map((accident) => ({ name: undone.name, accident })));
+  else
+    printText(
+      suggest(
+        hintWith`Cannot check whether consumers of ${undone.name} skipped messages. Run:\n  ${suggested`relight status`}\n`,
+      ),
+    );
   printBacklogs(undone.backlogs);
   printFallback(undone);
 }

@@ -8,6 +8,7 @@ import {
 import { readLostPositions } from "../../backup/loss/skipped-messages.ts";
 import { findConsumersAhead } from "../../backup/repository/consumers-ahead.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { type ConsumerAccident, consumerAccidents } from "../../repository/losses/consumer-accident.ts";
 import type { Repository } from "../../repository/repository.ts";
 import {
   onlyPublishes,
@@ -15,7 +16,7 @@ import {
   readRestores,
   restoresSince,
 } from "../../repository/restores/restore-records.ts";
-import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, latestEntries, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import { statesAt } from "../../source/choose-state.ts";
@@ -61,6 +62,20 @@ export async function formerPositionsInBackup(
   const before = { record, takenAt: entry.takenAt, restores: restoresSince(restores)(entry) };
   const now = { config, state, consumers, ahead: [], isContinued: true, at: last.takenAt };
   return wasPresent(last) ? formerConsumers(before, now) : [];
+}
+
+/**
+ * The consumers that have skipped messages according to a stream's last backup. Only their own undo delivers those.
+ * Throws the repository's read errors.
+ */
+export async function readSkippingConsumers(
+  repository: Repository,
+  stream: Pick<StreamEntry, "account" | "stream">,
+): Promise<readonly ConsumerAccident[]> {
+  const last = (await latestEntries(repository)).get(keyOf(stream));
+  if (!last?.findings) return [];
+  const former = await formerPositionsInBackup(repository, last, await readRestores(repository, { after: [last] }));
+  return consumerAccidents(last, former).filter(({ skipped }) => skipped);
 }
 
 /** A consumer in the last backup or followed state before a time. Undefined if that has none of this name. */
