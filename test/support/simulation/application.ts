@@ -200,7 +200,9 @@ export class Application implements AsyncDisposable {
 
   /** It lasts until the application declares the stream again. */
   async removeLimit(stream: StreamSpec): Promise<void> {
-    await this.request(stream, "UPDATE", { ...streamConfig(stream), max_msgs: -1 });
+    // An undo may have lifted max_age.
+    const { config } = await jsRequest<{ config: object }>(this.#nc(stream), `STREAM.INFO.${stream.name}`);
+    await this.request(stream, "UPDATE", { ...config, max_msgs: -1 });
   }
 
   #messagesOf({ name, kind, isLarge, payloadBytes }: StreamSpec, id: number): Outgoing[] {

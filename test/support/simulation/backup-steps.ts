@@ -96,8 +96,11 @@ function judgeExpectedReports(installation: Installation, { alarms }: Status): v
   installation.confirmedReports.clear();
   for (const [key, expected] of installation.expectedReports) {
     installation.note("expected-report");
-    if (alarms.some(({ account, stream }) => installation.keyOf(account, stream) === key)) {
+    const ofStream = alarms.filter(({ account, stream }) => installation.keyOf(account, stream) === key);
+    if (ofStream.length > 0) {
       installation.confirmedReports.set(key, expected);
+      const isLoss = !expected.consumer && ofStream.some(({ kind }) => kind === "history");
+      if (isLoss) installation.ledgers.get(key)?.reportedPurge(expected.ids);
       continue;
     }
     const text = `the status is green, but ${expected.consumer ?? "the stream"} lacks ${listIds(expected.ids)}`;

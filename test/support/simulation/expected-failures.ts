@@ -56,7 +56,8 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["mirror-of-twice-reset-origin"],
   },
   {
-    cause: "a merge refuses a mirror whose origin's limits have removed all messages from around its rollback",
+    cause:
+      "a merge refuses a mirror if limits or a purge have removed all of its origin's messages from around a rollback",
     codes: ["alarm-stays"],
     after: ["mirror-of-turned-over-origin"],
   },

@@ -183,6 +183,8 @@ export type OperatorStep =
   | (Traffic & {
       readonly do: "recover";
       readonly via: "alarms" | "undo" | "merge" | "partial-merge" | "snapshot" | "cluster-apply" | "web";
+      /** The stream of a partial merge. Default: all with `limits` retention that have lost messages. */
+      readonly stream?: string;
       /** Each command has a dry run, and the plans of all interfaces are compared first. */
       readonly hasDryRun?: boolean;
       readonly election?: Election;

@@ -15,7 +15,7 @@ import { undoOnWeb } from "./web-steps.ts";
 
 type Of<Action> = Extract<OperatorStep, { readonly do: Action }>;
 type Command = readonly string[];
-type Manner = Omit<Of<"recover">, "do" | "via" | "isRepeated">;
+type Manner = Omit<Of<"recover">, "do" | "via" | "stream" | "isRepeated">;
 
 /** Each round ends with a backup, which can show a loss that the last one did not. */
 const maxRounds = 3;
@@ -34,7 +34,7 @@ async function openAlarms(installation: Installation): Promise<Alarm[]> {
 
 export async function recover(
   installation: Installation,
-  { via, isRepeated, ...manner }: Of<"recover">,
+  { via, stream, isRepeated, ...manner }: Of<"recover">,
 ): Promise<void> {
   const isCompared = manner.hasDryRun && installation.isDisturbed && via !== "partial-merge" && via !== "snapshot";
   let checkOutcome = isCompared ? expectRestored(installation, via, await comparePlans(installation)) : undefined;
@@ -46,7 +46,7 @@ export async function recover(
     await backUp(installation);
     if (installation.isOver) return;
   }
-  let firstCommands = await guideCommands(installation, via);
+  let firstCommands = await guideCommands(installation, { via, stream });
   const attempts = new Map<string, number>();
   for (let round = 0; round < maxRounds; round++) {
     const alarms = (await openAlarms(installation)).filter(({ id }) => (attempts.get(id) ?? 0) < 1);
@@ -123,15 +123,18 @@ function expectRestored(installation: Installation, via: string, agreed: Readonl
 }
 
 /** What the guide says to type after an accident, without waiting for an alarm. */
-async function guideCommands(installation: Installation, via: Of<"recover">["via"]): Promise<Command[]> {
+async function guideCommands(
+  installation: Installation,
+  { via, stream }: { readonly via: Of<"recover">["via"]; readonly stream: string | undefined },
+): Promise<Command[]> {
   const { relight } = installation.parts;
   const contexts = contextFlags(installation);
   if (via === "alarms" || via === "web" || (!installation.isDisturbed && via !== "undo")) return [];
   if (via === "merge") return contexts.map((context) => ["restore", "latest", "--if-exists", "merge", ...context]);
   if (via === "snapshot") return await mergesOfFirstLosses(installation);
   if (via === "partial-merge") {
-    const damaged = [...installation.ledgers.values()].filter(
-      (ledger) => ledger.spec.kind === "limits" && ledger.missing("lost").length > 0,
+    const damaged = [...installation.ledgers.values()].filter((ledger) =>
+      stream ? streamKey(ledger.spec) === stream : ledger.spec.kind === "limits" && ledger.missing("lost").length > 0,
     );
     return damaged.map(({ spec: { name, place } }) => [
       "restore",
@@ -349,7 +352,8 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
     if (spec.kind === "mirror" && isMisaligned && installation.countResets(origin) > 1)
       installation.note("mirror-of-twice-reset-origin", key);
     const originSpec = installation.ledgers.get(origin)?.spec;
-    const mayHaveTurnedOver = originSpec && (originSpec.maxMessages || expiresQuickly(originSpec));
+    const mayHaveTurnedOver =
+      originSpec && (originSpec.maxMessages || expiresQuickly(originSpec) || installation.has("purge", origin));
     if (spec.kind === "mirror" && isMisaligned && mayHaveTurnedOver && installation.has("rollback"))
       installation.note("mirror-of-turned-over-origin", key);
     if (message.includes("changed their timestamps") && installation.has("merged-snapshot", key))

@@ -5,7 +5,7 @@ import { isBucket, isCopy, keepsEveryMessage, type Setup, type Step, streamKey }
  * Lets two or three accidents hit one stream before a recovery. A rollback revives what workers or a limit removed since
  * the copy of the disks, so the live stream can have messages from before those of its last backup.
  *
- * A long series has three to five. It adds accidents of the whole site, and recoveries in between. Empty if no stream fits.
+ * A long series has three to five. It adds accidents of the whole site, and whole or partial recoveries in between. Empty if no stream fits.
  */
 export function planSeries(
   dice: Dice,
@@ -50,7 +50,8 @@ export function planSeries(
     return strike(() => (action === "lose-disk" ? { do: action, pick: 0 } : { do: action }));
   };
   const anyAccident = (_: unknown, index: number): Step[] => {
-    const earlyRecovery = index > 0 && dice.chance(25) ? [backup, recovery(), ...use()] : [];
+    const merge: Step = dice.chance(35) ? { do: "recover", via: "partial-merge", stream } : recovery();
+    const earlyRecovery = index > 0 && dice.chance(30) ? [backup, merge, ...use()] : [];
     const isOfSite = topology !== "cluster" && dice.chance(planned.has("lose-disk") ? 60 : 40);
     const steps = isOfSite ? siteAccident() : streamAccident();
     for (const step of steps) planned.add(step.do);

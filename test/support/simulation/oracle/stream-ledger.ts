@@ -47,6 +47,9 @@ function without(ids: Iterable<number>, others: Iterable<number>): number[] {
   return [...new Set(ids)].filter((id) => !excluded.has(id));
 }
 
+/** Fewer may be only a warning, beside the alarm of another loss. */
+const minPurgedJobs = 10;
+
 function maxMessagesOf(config = "{}"): number {
   const limit = Number(JSON.parse(config).max_msgs);
   return limit > 0 ? limit : Number.POSITIVE_INFINITY;
@@ -211,6 +214,15 @@ export class StreamLedger {
   /** The status names this stream after a backup. */
   reported(): void {
     for (const id of this.#absent.keys()) this.#reported.add(id);
+  }
+
+  /** Without an audit event, a work queue's purge need not be noticed. Once it is a loss, a recovery owes its jobs. */
+  reportedPurge(ids: readonly number[]): void {
+    const finished = [...this.#acknowledged.values()].flatMap((acknowledged) => [...acknowledged]);
+    const purged = without(ids, [...idsOf(this.view), ...finished]).filter((id) => this.#backedUp.has(id));
+    if (this.spec.kind !== "workqueue" || purged.length < minPurgedJobs) return;
+    for (const id of purged) this.#absent.set(id, "lost");
+    this.reported();
   }
 
   /** Whether the status has named this stream for messages that are still missing. */
