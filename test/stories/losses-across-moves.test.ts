@@ -115,6 +115,7 @@ describe("losses around a move of a site", () => {
     await write(second.url, later);
     await shared.backUp(service);
     behind = second;
+    assert.match(await shared.ends(16, service, "backup --dry-run"), /not recorded yet.*: relight backup/);
     assert.equal(await shared.backUp(service), "n1-2 claims n1");
     await shared.ends(0, undefined, "site move n1 --to n1-2");
     behind = first;

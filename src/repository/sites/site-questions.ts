@@ -108,6 +108,9 @@ export function questionText(question: OpenQuestion): string {
 
 /** The commands that answer it. Pure. */
 export function questionHint(question: OpenQuestion): Hint {
+  // A dry run stores no site for the claimant, so neither answer would find the conflict.
+  if (question.kind === "claim" && question.asker.version === 0)
+    return hintWith`The conflict is not recorded yet. Back up these servers, and follow the printed steps: ${suggested`relight backup`}`;
   const answers = answersTo(question);
   if (question.rivals.length === 0) return answers;
   return hintWith`${answers}. Either command also resolves the other conflicts for this site, so review them first: ${suggested`relight site ls`}`;
