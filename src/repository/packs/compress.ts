@@ -26,25 +26,10 @@ export async function compress(content: Uint8Array): Promise<Uint8Array> {
 
 /** The inverse of {@link compress}. Throws what zstd throws. */
 export async function decompress(compressed: Uint8Array, bytes?: number): Promise<Buffer> {
-  const length = bytes ?? declaredBytes(compressed);
-  const options = { chunkSize: length === undefined ? chunkFor(4 * compressed.length) : chunkForAll({ length }) };
+  const options = { chunkSize: bytes === undefined ? chunkFor(4 * compressed.length) : chunkForAll({ length: bytes }) };
   return compressed.length <= smallBytes
     ? zstdDecompressSync(compressed, options)
     : await zstdDecompressAsync(compressed, options);
-}
-
-/** A frame header is only a hint, so it must not cause a large allocation. */
-const maxDeclaredBytes = 2 * 1024 * 1024;
-
-/** The content size in a frame's header, if it has one. A snapshot can compress 25 times. Source: RFC 8878, 3.1.1.1. */
-function declaredBytes(frame: Uint8Array): number | undefined {
-  const descriptor = frame[4] ?? 0;
-  const isSingleSegment = (descriptor & 0x20) !== 0;
-  const width = [isSingleSegment ? 1 : 0, 2, 4][descriptor >> 6];
-  if (!width) return undefined;
-  const at = isSingleSegment ? 5 : 6;
-  const size = frame.subarray(at, at + width).reduceRight((sum, byte) => sum * 256 + byte, 0);
-  return Math.min(width === 2 ? size + 256 : size, maxDeclaredBytes);
 }
 
 const pool = new WorkerPool<Uint8Array, CompressAnswer>(import.meta.url, "./compress-worker");
