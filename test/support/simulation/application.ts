@@ -40,6 +40,11 @@ interface Work {
   readonly process?: (id: number, sequence: number) => Promise<void>;
 }
 
+export interface HeldJob {
+  readonly id: number;
+  readonly reply: string;
+}
+
 /** Publishers and workers, which use only the NATS client. */
 export class Application implements AsyncDisposable {
   readonly #setup: Setup;
@@ -243,6 +248,25 @@ export class Application implements AsyncDisposable {
     if (!job?.reply?.startsWith("$JS.ACK.")) return undefined;
     const confirmation = await nc.request(job.reply, "+ACK", { timeout: 2_000 }).catch(() => undefined);
     return { id: idOf(job.data), isConfirmed: confirmation !== undefined };
+  }
+
+  /** Takes one job, if there is one, and leaves it unacknowledged. */
+  async takeJob(stream: StreamSpec, consumer: string): Promise<HeldJob | undefined> {
+    const [delivery] = await eventually(() => this.#fetch(stream, consumer, 1));
+    return delivery && { id: idOf(delivery.payload), reply: delivery.reply };
+  }
+
+  /**
+   * Acknowledges a job at the worst moment: while another worker has the whole backlog, which it then rejects. Returns the
+   * ids that the other worker has received.
+   */
+  async acknowledgeLate(stream: StreamSpec, consumer: string, { reply }: HeldJob): Promise<number[]> {
+    const nc = this.#nc(stream);
+    const backlog = await eventually(() => this.#fetch(stream, consumer, 500));
+    // A server does not answer an acknowledgement that it ignores.
+    nc.publish(reply, "+ACK");
+    await answer(nc, backlog, "-NAK");
+    return backlog.map(({ payload }) => idOf(payload));
   }
 
   /** On 2.10, a `last_per_subject` consumer leaves one pull unanswered for each of its first messages that is gone. */

@@ -169,6 +169,8 @@ export interface Traffic {
   /** Publishers that set no reply subject, as `nats pub` does. */
   readonly hasPlainPublishers?: boolean;
   readonly hasWorkers?: boolean;
+  /** Workers that take a job before the first command, and acknowledge it after that command. */
+  readonly hasSlowWorkers?: boolean;
 }
 
 /** The server `from` leads the meta group when a command starts, and `to` takes over in this phase of a swap. */

@@ -1,6 +1,6 @@
 import { basename } from "node:path";
 import type { Agent } from "./agent.ts";
-import type { Application } from "./application.ts";
+import type { Application, HeldJob } from "./application.ts";
 import {
   type Policy,
   type Setup,
@@ -55,6 +55,8 @@ export class Installation {
   readonly lostPacks: string[] = [];
   /** The `release` commands that recoveries have printed because they needed those packs. */
   readonly advisedReleases: string[][] = [];
+  /** The jobs that slow workers hold. `pick` selects the consumer. */
+  readonly slowJobs: { readonly stream: string; readonly pick: number; readonly job: HeldJob }[] = [];
   readonly backups: KnownBackup[] = [];
   readonly violations: Violation[] = [];
   /** Alarms that were already reported as a violation. */

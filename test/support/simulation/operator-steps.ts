@@ -9,7 +9,7 @@ import { type Announcement, idsOf, listIds, type StreamLedger } from "./oracle/s
 import { announcementsOf, printedCommands } from "./read-output.ts";
 import type { Ran } from "./relight.ts";
 import { listBackups, reportsOnlyLostPacks } from "./repository-steps.ts";
-import { runDisturbed } from "./traffic.ts";
+import { finishSlowJobs, runDisturbed, takeSlowJobs } from "./traffic.ts";
 import { checkUnrecoverable } from "./unrecoverable.ts";
 import { undoOnWeb } from "./web-steps.ts";
 
@@ -36,6 +36,7 @@ export async function recover(
   installation: Installation,
   { via, stream, isRepeated, ...manner }: Of<"recover">,
 ): Promise<void> {
+  if (manner.hasSlowWorkers) await takeSlowJobs(installation);
   const isCompared = manner.hasDryRun && installation.isDisturbed && via !== "partial-merge" && via !== "snapshot";
   let checkOutcome = isCompared ? expectRestored(installation, via, await comparePlans(installation)) : undefined;
   if (via === "web" && (await undoOnWeb(installation))) {
@@ -68,6 +69,7 @@ export async function recover(
     // The operator takes a part first, and comes back for the rest in a later step.
     if (via === "partial-merge" || installation.isOver) return;
   }
+  await finishSlowJobs(installation);
   if (attempts.size === 0) return;
   await acceptDestroyedBackups(installation);
   for (const alarm of (await openAlarms(installation)).filter(({ id }) => attempts.has(id))) {
@@ -251,7 +253,7 @@ async function undoWithRaisedLimits(installation: Installation, ran: Ran, manner
 /** An undo takes back one loss, and tells the operator to run it again. Each run must leave fewer losses open. */
 async function changeUntilDone(installation: Installation, command: Command, manner: Manner): Promise<Ran> {
   for (let openBefore = Number.POSITIVE_INFINITY; ;) {
-    const ran = await change(installation, command, manner);
+    const ran = await changeDespiteWorkers(installation, command, manner);
     // A failed read shows one pack. The verification lists the others, and the operator then accepts them too.
     if (command.includes("--accept-damage") && ran.code === 13) return await change(installation, command, manner);
     const openCount = leftForUndo(ran).filter(({ open, reason }) => open && reason !== "limits").length;
@@ -262,6 +264,19 @@ async function changeUntilDone(installation: Installation, command: Command, man
     if (command[0] !== "undo" || !hasSucceeded || openCount === 0 || openCount >= openBefore) return ran;
     openBefore = openCount;
   }
+}
+
+const isRefusedForWorkers = ({ summary }: Ran): boolean =>
+  JSON.stringify(summary).includes("a late acknowledgement would");
+
+/** Follows the refusal's hint: waits for the slow workers, and overrides it for stuck ones, which never acknowledge. */
+async function changeDespiteWorkers(installation: Installation, command: Command, manner: Manner): Promise<Ran> {
+  const hadSlowJobs = installation.slowJobs.length > 0;
+  const ran = await change(installation, command, manner);
+  await finishSlowJobs(installation);
+  if (!isRefusedForWorkers(ran) || command.includes("--no-append")) return ran;
+  if (hadSlowJobs) return await changeDespiteWorkers(installation, command, manner);
+  return command[0] === "cluster" ? ran : await change(installation, [...command, "--no-append"], manner);
 }
 
 /** Runs a command that may change streams, and compares its effect with its plan. */
@@ -300,7 +315,11 @@ export async function change(
   for (const { text } of left.filter(({ step }) => step?.startsWith("wait:")))
     installation.report([{ invariant: 3, code: "command-unusable", text: `${ran.brief} was still waiting: ${text}` }]);
   // A dry run does not read every pack, and messages may expire after it.
-  const isPredictable = !installation.has("lost-packs") && !installation.parts.setup.streams.some(expiresQuickly);
+  // Nor can it know whether workers will finish their jobs in time.
+  const isPredictable =
+    !installation.has("lost-packs") &&
+    !installation.parts.setup.streams.some(expiresQuickly) &&
+    !isRefusedForWorkers(ran);
   if (preview && isPredictable && (preview.code === 1) !== (ran.code === 1))
     installation.report([{ invariant: 4, code: "dry-run-differs", text: `${preview.brief}, but ${ran.brief}` }]);
   if (!preview || ran.code !== 0) return ran;

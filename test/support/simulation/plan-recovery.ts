@@ -52,17 +52,26 @@ export function planRecovery(seed: number, number: number, focus: Focus, topolog
     "merge",
     ...(isCluster && !isPurge ? (["cluster-apply"] as const) : []),
   ] as const;
-  const recovery: Step = {
+  const recovery: Extract<Step, { do: "recover" }> = {
     do: "recover",
     via: dice.pick(ways),
     ...((!isUpgrade || dice.chance(30)) && planTraffic(dice)),
     ...(isCluster && dice.chance(isUpgrade ? 60 : 30) && { election: planElection(dice) }),
   };
+  const hasSlowWorkers = !isUpgrade && dice.chance(20);
   const backup: Step = { do: "backup" };
   return {
     origin: `${focus}-${seed}/${number}`,
     setup: { ...servers, policy: { global: { keep_last: 20 }, perStream: {} }, streams },
-    steps: [start, ...use(), backup, accident, ...(continues ? [start, ...use()] : []), backup, recovery],
+    steps: [
+      start,
+      ...use(),
+      backup,
+      accident,
+      ...(continues ? [start, ...use()] : []),
+      backup,
+      { ...recovery, ...(hasSlowWorkers && { hasSlowWorkers }) },
+    ],
   };
 }
 
@@ -126,6 +135,7 @@ function planElection(dice: Dice): Election {
 /** Gives the steps of a long history the same hazards. It adds no step, and has its own dice, so the rest stays as it is. */
 export function withHazards({ origin, setup, steps }: History): History {
   const dice = new Dice(`simulate hazards ${origin}`);
+  const slowDice = new Dice(`simulate slow workers ${origin}`);
   const isCluster = setup.topology === "cluster";
   const [hasPostponements, hasElections] = [dice.chance(30), isCluster && dice.chance(60)];
   // An agent or a copy could see a message before its deletion.
@@ -140,6 +150,7 @@ export function withHazards({ origin, setup, steps }: History): History {
     return {
       ...step,
       ...(step.hasTraffic && planTraffic(dice)),
+      ...(step.hasTraffic && step.via !== "partial-merge" && slowDice.chance(25) && { hasSlowWorkers: true }),
       ...(hasElections && dice.chance(50) && { election: planElection(dice) }),
     };
   };

@@ -45,6 +45,7 @@ export const hazards = [
   "election",
   "plain-publishers",
   "workers",
+  "slow-workers",
   "postponed",
   "overlap",
   "repeated-accident",

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { withElection } from "./election.ts";
-import { noteFinishedJobs } from "./event-steps.ts";
-import { type Election, keepsEveryMessage, type Traffic } from "./history.ts";
+import { noteFinishedJobs, playApplicationStep } from "./event-steps.ts";
+import { type Election, keepsEveryMessage, streamKey, type Traffic } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import type { StreamLedger } from "./oracle/stream-ledger.ts";
 import type { Ran } from "./relight.ts";
@@ -40,15 +40,44 @@ export function runDisturbed(
   return election ? withElection(installation, election, run) : run();
 }
 
-/** Keeps the application busy on the streams that lack messages, while a command repairs them. */
-async function withTraffic(installation: Installation, traffic: Traffic, command: Promise<Ran>): Promise<Ran> {
-  const { application } = installation.parts;
-  const damaged = [...installation.ledgers.values()].filter(
+const damagedStreams = ({ ledgers }: Installation): StreamLedger[] =>
+  [...ledgers.values()].filter(
     (ledger) =>
       keepsEveryMessage(ledger.spec) &&
       ["limits", "workqueue", "interest"].includes(ledger.spec.kind) &&
       ledger.missing("lost").length > 0,
   );
+
+/** Lets a worker of each consumer of the damaged streams take a job. {@link finishSlowJobs} acknowledges them. */
+export async function takeSlowJobs(installation: Installation): Promise<void> {
+  for (const ledger of damagedStreams(installation)) {
+    const { spec, view } = ledger;
+    for (const [pick, { name }] of spec.consumers.entries()) {
+      const job = view?.consumers[name] && (await installation.parts.application.takeJob(spec, name));
+      if (!job) continue;
+      installation.note("slow-workers");
+      installation.slowJobs.push({ stream: streamKey(spec), pick, job });
+      ledger.jobsOf(name).received([job.id]);
+    }
+  }
+  await installation.observe(undefined, { hasOnlyTraffic: true });
+}
+
+/** The workers then finish their backlog, which shows a message that a late acknowledgement has removed. */
+export async function finishSlowJobs(installation: Installation): Promise<void> {
+  for (const { stream, pick, job } of installation.slowJobs.splice(0)) {
+    const ledger = installation.ledgers.get(stream);
+    const name = ledger?.spec.consumers[pick]?.name;
+    if (!name || !ledger?.view?.consumers[name]) continue;
+    ledger.jobsOf(name).received(await installation.parts.application.acknowledgeLate(ledger.spec, name, job));
+    ledger.acknowledged(name, [job.id]);
+    await playApplicationStep(installation, { do: "work", stream, pick, count: 500 });
+  }
+}
+
+/** Keeps the application busy on the streams that lack messages, while a command repairs them. */
+async function withTraffic(installation: Installation, traffic: Traffic, command: Promise<Ran>): Promise<Ran> {
+  const { application } = installation.parts;
   const publish = async (ledger: StreamLedger): Promise<void> =>
     ledger.publishedDuringCommand(await application.tryPublish(ledger.spec));
   const publishPlain = async (ledger: StreamLedger): Promise<void> => {
@@ -73,7 +102,7 @@ async function withTraffic(installation: Installation, traffic: Traffic, command
     await sleep(200);
   };
   // Each client has its own loop, so that one that waits for a timeout does not silence the others.
-  const clients = damaged.flatMap((ledger) => [
+  const clients = damagedStreams(installation).flatMap((ledger) => [
     ...(traffic.hasTraffic ? [during(command, () => publish(ledger))] : []),
     ...(traffic.hasPlainPublishers ? [publishPlain(ledger)] : []),
     ...(traffic.hasWorkers ? ledger.spec.consumers.map(({ name }) => work(ledger, name)) : []),
