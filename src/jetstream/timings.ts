@@ -44,6 +44,10 @@ export const timings = {
   listedButNotFound: { withinMs: 3_000, everyMs: 250 },
   /** A pull that waits for messages ends after 30 s, unless its client has chosen otherwise. */
   pullsEnd: { withinMs: 40_000, everyMs: 100 },
+  /** A worker acknowledges a job within `ack_wait`, which is 30 s by default. */
+  jobsEnd: { withinMs: 40_000, everyMs: 250 },
+  /** The same while publishers are blocked. */
+  blockedJobsEnd: { withinMs: 10_000, everyMs: 100 },
   /** Until the clients of a consumer pull again that try at once, or their server has noticed that they listen. */
   clientsReturn: { withinMs: 2_000, everyMs: 50, longestPauseMs: 250 },
   /** Until a worker pulls again that waits for a missed heartbeat. */

@@ -107,6 +107,8 @@ export interface VersionRules {
   readonly electsEmptyConsumers: boolean;
   /** A replicated consumer answers an ack of sequence 0, which changes nothing (seen from 2.10.26 on; 2.9 is silent). */
   readonly answersEmptyAcks: boolean;
+  /** The ack of a sequence that a consumer has not delivered yet moves it past that sequence (2.10.17 to 2.10.25). */
+  readonly acksMovePosition: boolean;
   /** Adding replicas often stops a copy until it has a new leader (seen from 2.10 to 2.15.0). */
   readonly scaleUpStopsCopies: boolean;
   /** A cluster accepts both a restore and a creation of one stream if they come at the same moment (before 2.12.5). */
@@ -211,6 +213,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     restoresClosed: isAtLeast(version, 2, 10),
     electsEmptyConsumers: !v2,
     answersEmptyAcks: isAtLeast(version, 2, 10, 26),
+    acksMovePosition: is210 && version.patch >= 17 && version.patch <= 25,
     scaleUpStopsCopies: isAtLeast(version, 2, 10) && !isAtLeast(version, 2, 15, 3),
     restoresCollide: !isAtLeast(version, 2, 12, 5),
     hangsAfterCollision: !isAtLeast(version, 2, 11, 9),

@@ -62,10 +62,9 @@ describe("what an undo says, and what it leaves alone", () => {
       await jsRequest(stage.nc, `STREAM.DELETE.${retention}`);
       await begin("new");
       await fetchMessages(stage.nc, retention, "work", 1);
-      assert.match(
-        await stage.expect(0, "undo", retention, "--dry-run", "--verbose"),
-        /stop consumer applications first.*--append/s,
-      );
+      const plan = (...flags: string[]) => stage.expect(0, "undo", retention, "--dry-run", "--verbose", ...flags);
+      assert.match(await plan(), /will wait up to 40 s for acknowledgements on consumer "work"/);
+      assert.match(await plan("--no-append"), /stop consumer applications first.*--append/s);
     });
   }
 

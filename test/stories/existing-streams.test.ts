@@ -38,7 +38,8 @@ for (const version of versions) {
       await backupStream(story.session, { stream: name, directory: story.path(name), tool });
       await deleteMessage(story.nc, name, 3, true);
       await publishAll(story.nc, [{ subject: `${name}.after`, payload: "the backup", headers: [["X-Live", "1"]] }]);
-      const fetched = await fetchMessages(story.nc, name, "reader", 9);
+      // A job in flight beyond the end of the backup would make a replacement wait.
+      const fetched = await fetchMessages(story.nc, name, "reader", 8);
       await answer(story.nc, fetched.slice(0, 4));
       await consumersWritten(story.nc, name);
       return { old, live: await readStream(story.nc, name) };

@@ -64,7 +64,7 @@ describe("an undo and the jobs that were finished since the accident", () => {
     const last = await scene.publish(1);
     await scene.consume("idle", 1);
     const inFlight = await fetchMessages(scene.nc, "JOBS", "busy", 1);
-    const result = await scene.undo();
+    const result = await scene.undo({ append: false });
     for (const { reply } of inFlight) scene.nc.publish(reply, "+ACK");
     const said = block(mergeResultLines(result.status === "restored" ? result.done : assert.fail(), mergeOf(result)));
     assert.match(

@@ -8,7 +8,7 @@ import { Fetcher } from "../support/bystanders/fetcher.ts";
 import { pullEndlessly } from "../support/endless-pull.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
-import { fetchMessages } from "../support/pull.ts";
+import { answer, fetchMessages } from "../support/pull.ts";
 import { purged } from "../support/purged-stream.ts";
 import { RecoveryCluster } from "../support/recovery-cluster.ts";
 import { runRelight } from "../support/relight-process.ts";
@@ -123,7 +123,8 @@ describe("a worker that hangs", { concurrency: 8 }, () => {
     await scene.createAgain();
     await scene.publish(1);
     await createConsumer(on.nc, "S", { durable_name: "tasks", num_replicas: 1, ack_wait: 600e9 });
-    await fetchMessages(on.nc, "S", "tasks", 1);
+    for (const word of ["-NAK", "+ACK"] as const)
+      await answer(on.nc, await fetchMessages(on.nc, "S", "tasks", 1), word);
     await pullEndlessly(on.nc, "S", "tasks");
     const flags = ["-s", on.cluster.url, "--system-user", "sys", "--system-password", "sys", "--yes"];
     const places = ["-r", on.at("repository"), "--ledger", on.at("ledger.json")];
@@ -145,7 +146,7 @@ it("the restore of a site warns before it merges", async () => {
   await jsRequest(nc, "STREAM.DELETE.S");
   await addStream(story.site, "SHOP/S", 1);
   await createConsumer(nc, "S", { durable_name: "work" });
-  await fetchMessages(nc, "S", "work", 1);
+  for (const word of ["-NAK", "+ACK"] as const) await answer(nc, await fetchMessages(nc, "S", "work", 1), word);
   const { stderr } = await story.restore(0, "--yes", "--if-exists", "merge");
   assert.match(stderr, /^warning: SHOP\/S: .*stop consumer applications first/m);
 });

@@ -22,7 +22,7 @@ export const restoreFlags = {
   append: { name: "--append", help: "append the lost messages to the end of the stream; deletes nothing" },
   noAppend: {
     name: "--no-append",
-    help: "rebuild the stream instead of appending (may renumber work queue messages)",
+    help: "rebuild the stream instead of appending (even if that renumbers messages that workers hold)",
   },
   keepOrder: {
     name: "--keep-order",

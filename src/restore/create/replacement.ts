@@ -24,6 +24,7 @@ import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Sending, SwapContent, SwapOrder, TakenStream } from "../swap/swap-order.ts";
 import { verifyCapacity } from "../swap/verify-capacity.ts";
+import { replacedSequences } from "./replaced-jobs.ts";
 
 export interface ReplaceJob extends SwapJob {
   readonly origins: RestoredOrigins;
@@ -176,6 +177,7 @@ export class Replacement implements SwapContent {
       live,
       content: this,
       mayGoUnblocked: true,
+      reuse: replacedSequences(this.#job.session.api, this.#prepared, this.#context.signal),
       planAgain: async (current, change) => {
         // A client other than a restore has deleted, recreated or reconfigured the stream.
         if (change === "foreign") throw outdatedSwapError(plan.stream);

@@ -13,21 +13,13 @@ import type { LiveHistory } from "./live-history.ts";
 import { spanOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
+import { lateAckWarnings } from "./renumbered-jobs.ts";
 
 // A merge has two methods. A swap rebuilds the stream with the lost messages at their original sequences, and may have
 // to renumber the live ones. An append publishes the lost messages at the end of the live stream. Every merge is
 // planned as a swap first, and this file turns that plan into an append where one is wanted and possible.
 
 const appendOffer = `Alternatively, pass ${Flag.append} to publish the lost messages to the end of the stream without deleting anything.`;
-
-/** An ack refers to a sequence. After renumbering, a late one hits the restored message with that sequence. Pure. */
-function lateAckWarnings({ info: { config }, reported: consumers }: LiveHistory): string[] {
-  const stop = "stop consumer applications first. Messages will be renumbered, so a late acknowledgement";
-  const deletesOnAck = config.retention === "workqueue" || config.retention === "interest";
-  if (deletesOnAck) return [`${stop} would delete an unprocessed message`];
-  const isInFlight = consumers.some(({ num_ack_pending }) => num_ack_pending > 0);
-  return isInFlight ? [`${stop} would acknowledge the wrong message`] : [];
-}
 
 interface MethodInput {
   readonly choices: Choices;
@@ -101,7 +93,7 @@ export function chooseMergeMethod(
 
   // The merge stays a swap. An append is offered as the alternative, unless lowered limits have to be reverted.
   const mayAppend = appendRefusals.length === 0 && Object.keys(choices.limits ?? {}).length === 0;
-  return withPlan(swap, swapPlanWithAdvice(swap, live, choices, mayAppend));
+  return withPlan(swap, swapPlanWithAdvice(swap, choices, mayAppend));
 }
 
 function switchToAppend(swap: PlannedMerge, append: PlannedAppend, plan: RestorePlan): PlannedMerge {
@@ -110,14 +102,13 @@ function switchToAppend(swap: PlannedMerge, append: PlannedAppend, plan: Restore
   return { ...withPlan(swap, plan), work: "none", renumbering: undefined, append: changesStream ? append : undefined };
 }
 
-function swapPlanWithAdvice(swap: PlannedMerge, live: LiveHistory, choices: Choices, mayAppend: boolean): RestorePlan {
+function swapPlanWithAdvice(swap: PlannedMerge, choices: Choices, mayAppend: boolean): RestorePlan {
   const { plan } = swap.prepared;
   const withOffer = (refusal: Refusal): Refusal => ({ ...refusal, hint: `${refusal.hint} ${appendOffer}` });
-  const ackWarnings = renumbersLiveMessages(swap) ? lateAckWarnings(live) : [];
   return {
     ...plan,
     refusals: mayAppend ? plan.refusals.map(withOffer) : plan.refusals,
-    warnings: [...ackWarnings, ...plan.warnings, ...cancelWarnings(swap, choices)],
+    warnings: [...lateAckWarnings(swap), ...plan.warnings, ...cancelWarnings(swap, choices)],
     merge: plan.merge && { ...plan.merge, mayAppend },
   };
 }

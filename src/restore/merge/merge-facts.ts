@@ -34,6 +34,8 @@ export interface MergeOrder {
   /** The consumer moves in that plan. The consumers may no longer show why they had to move. */
   readonly plannedMoves?: ConsumerMoves | undefined;
   readonly relatives: Relatives;
+  /** The operator has asked for a swap, whatever jobs workers hold. */
+  readonly acceptsLateAcks?: boolean | undefined;
 }
 
 /** What the server, the backups and the journal say about one merge. */

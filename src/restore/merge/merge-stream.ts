@@ -17,6 +17,7 @@ import type { Change, SwapOrder } from "../swap/swap-order.ts";
 import { lostPosition } from "./lost-positions.ts";
 import { MergedContent } from "./merged-content.ts";
 import { awaySince, type PlannedMerge } from "./planned-merge.ts";
+import { guardedSequences } from "./renumbered-jobs.ts";
 import { swapSummary } from "./swap-summary.ts";
 
 /** What became of one planned merge. */
@@ -118,6 +119,7 @@ class SwapPlanner {
       entry: planned,
       live: planned.live?.info,
       content,
+      reuse: guardedSequences(planned),
       planAgain: (_info, change) => this.#orderAfter(change),
     };
   }

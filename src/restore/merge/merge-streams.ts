@@ -228,7 +228,11 @@ export class StreamMerges implements Work {
     const isRenewed = request.planned.check !== approved.check && deletesLiveStream(request.planned);
     if (isRenewed) await compareAhead(context, request.planned, undefined).catch(ignoring());
     const merging = mergeStream(savedEarly ? uncancelled(context) : context, this.#swapJob, request);
-    let { planned, done } = await merging.finally(() => this.#swapJob.safety.forget(stream));
+    let { planned, done } = await merging
+      .catch((error: unknown) => {
+        throw asRelightError(error).context.hasJobsInFlight ? withAppendOffer(error, approved.prepared.plan) : error;
+      })
+      .finally(() => this.#swapJob.safety.forget(stream));
     if (!done) {
       await this.#endWithoutWork(planned);
       return { stream, status: "skipped", plan: planned.prepared.plan };

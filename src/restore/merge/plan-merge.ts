@@ -184,6 +184,7 @@ function toPlannedMerge(draft: Draft, prepared: PreparedRestore, check: MergeChe
     renumbering: facts.steps.renumbering,
     followsOrigin: facts.situation.followsOrigin,
     isSettled: facts.steps.isSettled,
+    acceptsLateAcks: order.acceptsLateAcks === true,
     backupCreated: facts.steps.firstCreated,
   };
 }

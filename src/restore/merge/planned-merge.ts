@@ -40,6 +40,8 @@ export interface PlannedMerge extends BegunSwap {
   readonly followsOrigin: boolean;
   /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
   readonly isSettled: boolean;
+  /** See `MergeOrder`. */
+  readonly acceptsLateAcks: boolean;
   /** The creation time in its first backup. */
   readonly backupCreated: string | undefined;
 }

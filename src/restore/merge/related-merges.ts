@@ -24,6 +24,7 @@ import { MergedCopies } from "./merged-copies.ts";
 import { planMerge } from "./plan-merge.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import type { MergedOrigin, Relatives } from "./relatives.ts";
+import { guardedSequences } from "./renumbered-jobs.ts";
 
 /** One stream of the run. */
 interface Member {
@@ -243,6 +244,7 @@ export class RelatedMerges {
         plannedConfig: member.planned?.config,
         plannedMoves: member.planned?.moved,
         relatives,
+        acceptsLateAcks: this.#options.append === false,
       },
       this.#target,
       // A swap that is planned again stays a swap.
@@ -300,6 +302,7 @@ export class RelatedMerges {
         entry: planned,
         live: planned.live?.info as StreamInfo,
         isContinued: planned.unfinished !== undefined,
+        reuse: guardedSequences(planned),
       };
       const away = await saveAndDeleteCopy(this.#options, this.#job, leaving);
       member.unfinished = await this.#options.journal.unfinished(member.config.name);

@@ -7,7 +7,7 @@ import { outdatedSwapError } from "./swap-errors.ts";
 import type { SwapJob } from "./swap-job.ts";
 import type { SwapOrder } from "./swap-order.ts";
 
-export interface Leaving extends Pick<SwapOrder, "isContinued" | "mayGoUnblocked" | "isWorthSaving"> {
+export interface Leaving extends Pick<SwapOrder, "isContinued" | "mayGoUnblocked" | "isWorthSaving" | "reuse"> {
   /** What the journal gets, so that a later swap finds the stream as a killed one would have left it. */
   readonly entry: BegunSwap;
   readonly live: StreamInfo;

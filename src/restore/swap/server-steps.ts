@@ -1,5 +1,5 @@
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { holderOf, isUnopened } from "../../jetstream/name-holder.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -16,6 +16,7 @@ import { blockPublishers, openStream } from "./block-publishers.ts";
 import { mayBeClosed } from "./closed-config.ts";
 import { freeIfSilent } from "./contested-name.ts";
 import { keepAtOrigins, keepForCopies, releaseOrigins } from "./keep-at-origins.ts";
+import { awaitJobsInFlight } from "./late-acks.ts";
 import { reportedConsumers } from "./leader-info.ts";
 import { NameKeeper } from "./name-keeper.ts";
 import { classifySwapState, type LiveStream, mayRestoreAgain, type SwapState, sendsPlainForm } from "./next-step.ts";
@@ -35,7 +36,7 @@ import {
   rollbackEvent,
 } from "./swap-conditions.ts";
 import { causeOf, isUnanswered, mayBeFormatError, stillChanging } from "./swap-errors.ts";
-import { allOf, findPlannedFact, hasGivenUp, savedStreams, since } from "./swap-facts.ts";
+import { allOf, findPlannedFact, hasDeleted, hasGivenUp, savedStreams, since } from "./swap-facts.ts";
 import {
   type BlockListener,
   plannedFact,
@@ -124,10 +125,12 @@ export class ServerSteps implements SwapSteps {
     if (this.#isMerge) await pauseMirrorOfQueue(context, session.api, current.config);
     const hasHeldConsumers =
       current.state.consumer_count > 0 && (await this.#workers.hold(context, patience, current.config));
-    if (hasHeldConsumers) {
-      // A resumed merge learns which consumers had clients from the hold markers, so the backup must include them.
-      if (this.#isMerge) this.#job.safety.outdate(this.#stream);
-      // Draining pull requests can take long, so the stream may have been recreated meanwhile.
+    // A push consumer gets new jobs until the stream is blocked.
+    const hasAwaitedJobs = await this.#awaitJobs(timings.jobsEnd, ({ config }) => !config.deliver_subject);
+    // A resumed merge learns which consumers had clients from the hold markers, so the backup must include them.
+    if (hasHeldConsumers && this.#isMerge) this.#job.safety.outdate(this.#stream);
+    if (hasHeldConsumers || hasAwaitedJobs) {
+      // Draining pull requests and jobs can take long, so the stream may have been recreated meanwhile.
       const state = classifySwapState(this.facts, await this.#observe());
       if (state !== "serving" || this.info?.created !== current.created) return;
     }
@@ -152,6 +155,7 @@ export class ServerSteps implements SwapSteps {
       this.facts.push({ kind: "saved", stream, holds: stream, taken: undefined });
       return;
     }
+    await this.#awaitJobs(timings.blockedJobsEnd);
     const saved = await safety.save(this.#cancellable, info, entry.backups.at(-1)?.location);
     await Promise.all([journal.noteSaved(entry, saved), this.#listener?.beforeDeletion(info)]);
     const consumers = this.#isMerge ? await reportedConsumers(session, info, uncancelled(this.#context)) : [];
@@ -295,6 +299,23 @@ export class ServerSteps implements SwapSteps {
     return isSwapCancellable(this.facts) ? this.#context : uncancelled(this.#context);
   }
 
+  /**
+   * Returns whether it had to look. Once the planned stream is deleted, a refusal would protect nothing, because the
+   * rollback also renumbers a stream that another client has created since.
+   */
+  async #awaitJobs(patience: Patience, select = (_: ConsumerInfo) => true): Promise<boolean> {
+    const { reuse, live } = this.order;
+    const stream = this.info;
+    if (!reuse || !live || !stream?.state.consumer_count || hasDeleted(this.facts) || hasGivenUp(this.facts))
+      return false;
+    const { session } = this.#job;
+    // A replacement must also work if consumers are broken, or the user may not list them.
+    const list = () => (this.#isMerge ? reportedConsumers(session, stream, this.#cancellable) : this.#workers.list());
+    const listConsumers = async () => (await list()).filter(select);
+    await awaitJobsInFlight(this.#cancellable, session, { stream, reuse, patience, listConsumers });
+    return true;
+  }
+
   async #prepare(request: Sending): Promise<PreparedRestore> {
     if (!hasGivenUp(this.facts)) {
       const prepared = await this.#content.prepare(request);
@@ -381,6 +402,7 @@ export class ServerSteps implements SwapSteps {
     const taken = saved.at(-1)?.taken;
     const isRival = isSaved && (saved.length > 1 || !this.order.live);
     if (this.order.content && (isSaved || this.order.isContinued)) await this.#reserveName({ isRival });
+    if (isSaved) await this.#awaitJobs({ withinMs: 0, everyMs: 0 });
     const consumers =
       taken && this.#isMerge ? await reportedConsumers(session, taken.info, uncancelled(this.#context)) : undefined;
     const lastConsumers = consumers ?? (await this.#workers.listIfUsed());

@@ -5,6 +5,7 @@ import type { BegunSwap } from "../journal/swap-journal.ts";
 import type { Findings } from "../plan/fault.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
+import type { SequenceReuse } from "./late-acks.ts";
 import type { LiveStream } from "./next-step.ts";
 import type { Planned } from "./swap-facts.ts";
 
@@ -27,6 +28,8 @@ export interface SwapOrder extends Pick<Planned, "work" | "keeps" | "isContinued
   readonly mayGoUnblocked?: boolean | undefined;
   /** Whether the stream needs a safety backup before it is deleted. Default: always. */
   readonly isWorthSaving?: ((blocked: StreamInfo) => boolean) | undefined;
+  /** Set if the new stream gives sequences of the live one to other messages, which late acknowledgements must not hit. */
+  readonly reuse?: SequenceReuse | undefined;
   /** Replaces a stale order. Throws PLAN_OUTDATED if the operator should review the new plan first. */
   planAgain(current: StreamInfo | undefined, change: Change): Promise<SwapOrder>;
 }

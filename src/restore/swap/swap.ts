@@ -133,7 +133,10 @@ export class Swap {
     if (order.isContinued)
       return withOutcome(error, "the previous restore is still unfinished", {
         context,
-        hint: this.#journal.wayBack(order.entry.config.name),
+        // The same command would be refused again, so the refusal keeps its own hint.
+        hint: asRelightError(error).context.hasJobsInFlight
+          ? undefined
+          : this.#journal.wayBack(order.entry.config.name),
       });
     await this.#journal.withdraw(order.entry.config.name);
     const settling = { signal: this.#context.signal, clock: this.#context.clock, wait: replicaWait() };

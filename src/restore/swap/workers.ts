@@ -102,7 +102,7 @@ export class Workers {
 
   async #holdMore(context: Context, patience: Patience, config: StreamConfig, tried: Set<string>) {
     const api = this.#api;
-    const all = await this.#list();
+    const all = await this.list();
     const now = clockOf(this.#context).now();
     const used = new Set(withWorkers(all, now));
     for (const consumer of all)
@@ -146,7 +146,7 @@ export class Workers {
 
   /** The consumers, unless no worker was seen. */
   async listIfUsed(): Promise<readonly ConsumerInfo[]> {
-    return this.#activity.size > 0 || this.#mayBeHeld ? await this.#list() : [];
+    return this.#activity.size > 0 || this.#mayBeHeld ? await this.list() : [];
   }
 
   /**
@@ -301,7 +301,8 @@ export class Workers {
     this.#context.onEvent?.({ kind: "notice", stream: this.#stream, text, ...(status && { status }) });
   }
 
-  async #list(): Promise<readonly ConsumerInfo[]> {
+  /** The consumers that answer. */
+  async list(): Promise<readonly ConsumerInfo[]> {
     return (await this.#api.consumers(this.#stream).catch(ignoring()))?.consumers ?? [];
   }
 
