@@ -66,6 +66,8 @@ export interface BackupDescription {
   readonly storedBy?: bigint | undefined;
   /** How the stream may differ from what the server had, as sentences. */
   readonly warnings: readonly string[];
+  /** The one of `warnings` that says that the backup follows a loss. */
+  readonly earlierLoss?: string | undefined;
   /** Consumers that the backup does not have exactly where they were. */
   readonly inexact: readonly ConsumerOutcome[];
   /** By consumer, the last stream sequence that it had received when the backup read it, if the backup records that. */

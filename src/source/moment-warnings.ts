@@ -97,23 +97,18 @@ function describeFirstBackup({ before: [earlier], created }: StreamReader["recor
   return isNew ? "first backup after the stream was recreated" : "oldest backup";
 }
 
-const earlierLoss = "the stream lost messages before this backup was taken";
-
-/**
- * The warning about an earlier loss advises a plain restore, in flags that an undo does not have. A merge reports each
- * loss that it leaves open with a command of its own. Pure.
- */
-export const withoutEarlierLoss = (warnings: readonly string[]): readonly string[] =>
-  warnings.filter((text) => !text.startsWith(earlierLoss));
+/** Advice for a plain restore of a backup that follows a loss. Pure. */
+export function earlierLossWarning({ entry, until, start }: StreamState): string | undefined {
+  const [beforeLoss] = entry.beforeLosses ?? [];
+  if (until !== undefined || beforeLoss === undefined || start !== undefined) return undefined;
+  return `the stream lost messages before this backup was taken. To also restore the lost messages from earlier backups, pass ${Flag.ifExists} merge. To use the last backup before the loss instead, pass ${Flag.at} ${beforeLoss}`;
+}
 
 /** {@link momentWarnings}, plus warnings about earlier losses, the configuration and the consumers. Pure. */
 export function restoreWarnings(state: StreamState, reader: StreamReader): readonly string[] {
-  const { entry, until } = state;
-  const [beforeLoss] = entry.beforeLosses ?? [];
-  if (until === undefined && beforeLoss !== undefined && state.start === undefined) {
-    const lost = `${earlierLoss}. To also restore the lost messages from earlier backups, pass ${Flag.ifExists} merge. To use the last backup before the loss instead, pass ${Flag.at} ${beforeLoss}`;
-    return [...momentWarnings(state, reader), lost];
-  }
+  const { entry } = state;
+  const earlierLoss = earlierLossWarning(state);
+  if (earlierLoss) return [...momentWarnings(state, reader), earlierLoss];
   const { record, between } = reader;
   const changed = between ? differingFields(comparedStream(record.config), comparedStream(between.later.config)) : [];
   return [

@@ -20,7 +20,7 @@ import type { StoredConsumer, StreamRecord } from "../repository/snapshots/strea
 import { countText } from "../text/text.ts";
 import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-source.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
-import { momentWarnings, restoreWarnings } from "./moment-warnings.ts";
+import { earlierLossWarning, momentWarnings, restoreWarnings } from "./moment-warnings.ts";
 import { consumersWithStartFloors } from "./stored-start-floors.ts";
 import { SegmentIndex } from "./stream-index.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";
@@ -159,6 +159,7 @@ export class RepositorySource implements BackupSource {
       storedBy: this.state.next ? undefined : backupTimeNs(record),
       tail,
       warnings: restoreWarnings(this.state, reader),
+      earlierLoss: earlierLossWarning(this.state),
       lastDelivered: new Map(record.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
       lostTimers: redelivering.map(({ name }) => name),
       inexact: [...consumersOfMoment(this.state, reader), ...redelivering, ...consumersAhead(reader)],

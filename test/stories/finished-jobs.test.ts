@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { readBackup } from "../../src/archive/read-backup.ts";
+import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { RepositoryJournal } from "../../src/restore/journal/repository-journal.ts";
 import { mergePlanLines, mergeResultLines } from "../../src/restore/merge/report/merge-report.ts";
 import { block } from "../../src/restore/merge/report/plan-lines.ts";
 import { blockPublishers } from "../../src/restore/swap/block-publishers.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { describePlan } from "../../src/web/server/changes/restore-steps.ts";
 import { fetchMessages } from "../support/pull.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
@@ -73,6 +76,29 @@ describe("an undo and the jobs that were finished since the accident", () => {
     );
     assert.deepEqual(await scene.consumeAll("idle", 6), old);
     assert.deepEqual(await scene.consumeAll("busy", 10), [...old, ...newer, ...last]);
+  });
+
+  it("reports a queue's purge since the last backup after a swap that saves into a directory", async () => {
+    const scene = await sceneOf("PURGED");
+    await scene.createAgain({ retention: "workqueue" });
+    await createConsumer(scene.nc, "PURGED", { durable_name: "worker" });
+    await scene.publish(5);
+    const directory = story.server.path("purged-backup");
+    await backupStream(scene.session, { stream: "PURGED", directory, tool: "test" });
+    await scene.consume("worker", 5);
+    await scene.publish(14);
+    await scene.backUp();
+    await purgeStream(scene.nc, "PURGED");
+    await scene.publish(2);
+    await scene.consume("worker", 1);
+    const sources = directorySources(await readBackup(directory));
+    const options = { sources, repository: undefined, recordIn: scene.repository, evenIfConsumed: true };
+    const result = await scene.mergeLatest(options);
+    assert.equal(mergeOf(result).way, "swap");
+    assert.deepEqual(
+      result.lossReport?.onlyInBackup.map(({ count, isOpen }) => [count, isOpen]),
+      [[14, true]],
+    );
   });
 
   it("MG-54: keeps the order in the run that finishes a killed one", async () => {

@@ -88,11 +88,11 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await stage.nc.request(`$JS.API.STREAM.${firstLoss}.${name}`);
       if (firstLoss === "DELETE") await createQueue(name);
       const purged = await stage.publish(`${name}.a`, "purged", 14);
-      await stage.expect(16, "backup");
+      const later = (await summaryOf(16, "backup")).snapshot as string;
       await purgeStream(stage.nc, name);
       const newer = await stage.publish(`${name}.a`, "new", 4);
       await work(name, 2);
-      return { snapshot: snapshot as string, waiting: [...lost, ...purged, ...newer.slice(2)].sort() };
+      return { snapshot: snapshot as string, later, waiting: [...lost, ...purged, ...newer.slice(2)].sort() };
     }
 
     it("restores a purge that follows an open loss with a merge of the latest backups", async () => {
@@ -104,7 +104,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
     for (const method of ["append", "swap"]) {
       it(`keeps a purge open when the ${method} of an earlier backup replaces its baseline`, async () => {
         const { snapshot, waiting } = await loseTwice("JOBS", method === "append" ? "DELETE" : "PURGE");
-        const merge = await summaryOf(0, "restore", snapshot, "--if-exists", "merge", "--yes");
+        const merge = await summaryOf(3, "restore", snapshot, "--if-exists", "merge", "--yes");
         const [{ count, open }] = merge.loss_report.only_in_backup;
         assert.deepEqual([merge.streams[0].plan.merge.way, count, open], [method, 14, true]);
         await stage.run("backup");
@@ -130,6 +130,12 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await stage.expect(1, "status");
       await stage.expect(0, "undo", "EVENTS", "--yes");
       assert.deepEqual(await stage.texts("EVENTS"), [...purged, ...newer]);
+    });
+
+    it("mentions an earlier loss in the dry run of a later snapshot's merge", widens, async () => {
+      const { later } = await loseTwice("JOBS", "PURGE");
+      const plan = await stage.expect(0, "restore", later, "--if-exists", "merge", "--dry-run");
+      assert.match(plan, /will not restore messages that were lost before its backup/);
     });
 
     it("proves a purge by subject, also with filtered consumers and after later backups", widens, async () => {

@@ -36,8 +36,8 @@ export interface ReviewedStream {
 
 /** Compares the server with the last backups before a stream's losses. No method throws. */
 export interface LossReview {
-  /** Call it before a consumer is reset, which rewrites the counters that prove the purge of a queue. */
-  beforeReset(plan: RestorePlan): Promise<void>;
+  /** Call it before a reset, or a swap without a safety snapshot. Both rewrite the counters that prove the purge of a queue. */
+  beforeCountersChange(plan: RestorePlan): Promise<void>;
   /** `isRecorded`: the repository gets the result. */
   of(ended: EndedStream, isRecorded: boolean): Promise<ReviewedStream>;
 }

@@ -72,7 +72,7 @@ export class LossCheck implements LossReview {
     this.#queueLosses = backups.kind === "read" ? new QueueLosses(backups) : undefined;
   }
 
-  async beforeReset(plan: RestorePlan): Promise<void> {
+  async beforeCountersChange(plan: RestorePlan): Promise<void> {
     await this.#queueLosses?.saveEvidence(plan);
   }
 
@@ -143,11 +143,21 @@ export class LossCheck implements LossReview {
 
   /** Whether the request is for all that the stream has lost, and not for a part, a point in time or a consumer. */
   #wantsAll(ended: EndedStream): boolean {
+    const hasChosenTime = repositoryStates(ended.sources).some(({ chosenAt }) => chosenAt !== undefined);
+    return !hasChosenTime && !this.#selectsPart(ended);
+  }
+
+  /** A snapshot selects the backup that a merge reads. Unlike a time, it does not ask for an earlier state. */
+  #mergesWholeSnapshot(ended: EndedStream): boolean {
+    const hasChosenSnapshot = repositoryStates(ended.sources).some(({ chosenSnapshot }) => chosenSnapshot);
+    return this.#job.choices.ifExists === "merge" && hasChosenSnapshot && !this.#selectsPart(ended);
+  }
+
+  #selectsPart(ended: EndedStream): boolean {
     const { cut, start, bucket, ifExists } = this.#job.choices;
     const isSkipped = ifExists === "skip" && !ended.done;
-    const hasChosenTime = repositoryStates(ended.sources).some(({ chosenAt }) => chosenAt !== undefined);
-    const isPart = cut?.select || start || bucket?.keys?.length || bucket?.to;
-    return !(isPart || isSkipped || hasChosenTime || this.#isConsumerUndo(ended));
+    const isFiltered = Boolean(cut?.select || start || bucket?.keys?.length || bucket?.to);
+    return isFiltered || isSkipped || this.#isConsumerUndo(ended);
   }
 
   async #compare(ended: EndedStream, origin: RestoreOrigin): Promise<Comparison> {
@@ -201,6 +211,7 @@ export class LossCheck implements LossReview {
       leftInSource: comparison.omitted,
       left: comparison.left,
       wantsAll: this.#wantsAll(ended),
+      wantsWholeStream: this.#mergesWholeSnapshot(ended),
       undoesRemoval: this.#job.choices.removals !== undefined,
       tail: comparison.tail,
       isHistoryOpen: isRecorded && origin.isLocal && comparison.isHistoryNewLoss,

@@ -15,12 +15,13 @@ import type { LossSearch, ReadBackups } from "./find-losses.ts";
  * is the last chance to report the loss.
  *
  * Only the consumers' counters show a purge. An append keeps them, so the live queue is checked afterwards. A swap
- * rewrites them, but its safety backup has checked them. A reset has neither, and needs `saveEvidence`.
+ * rewrites them, but its safety snapshot has checked them. A reset, and a swap that saves into a directory, need
+ * `saveEvidence`.
  */
 export class QueueLosses {
   readonly #backups: ReadBackups;
   /** By stream. */
-  readonly #purgesBeforeReset = new Map<string, Promise<readonly FoundAccident[]>>();
+  readonly #savedPurges = new Map<string, Promise<readonly FoundAccident[]>>();
 
   /** `backups`: the repository before the job changed anything. */
   constructor(backups: ReadBackups) {
@@ -33,7 +34,7 @@ export class QueueLosses {
     const last = entries.get(keyOf({ account, stream }));
     if (!last || !removesAcknowledged(config)) return;
     const purges = accidents.purgesSinceBackup(last);
-    this.#purgesBeforeReset.set(stream, purges);
+    this.#savedPurges.set(stream, purges);
     await purges.catch(ignoring());
   }
 
@@ -54,8 +55,8 @@ export class QueueLosses {
   async #find({ plan, mergeSnapshot }: EndedStream, last: StreamEntry): Promise<readonly FoundAccident[]> {
     const { repository, accidents } = this.#backups;
     const isSwapped = plan.merge?.way === "swap" && plan.action !== "skip";
-    if (!isSwapped) return await (this.#purgesBeforeReset.get(plan.stream) ?? accidents.purgesSinceBackup(last));
-    if (mergeSnapshot === undefined) return [];
+    if (!isSwapped) return await (this.#savedPurges.get(plan.stream) ?? accidents.purgesSinceBackup(last));
+    if (mergeSnapshot === undefined) return (await this.#savedPurges.get(plan.stream)) ?? [];
     const { streams } = await repository.readSnapshot(await findSnapshot(repository, mergeSnapshot));
     const saved = streams.find((entry) => keyOf(entry) === keyOf(last));
     return saved ? await accidents.recordedSince(last, saved) : [];

@@ -54,6 +54,8 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
   readonly undoesRemoval?: boolean | undefined;
   /** The request is for all that the stream has lost. */
   readonly wantsAll: boolean;
+  /** The request is for a whole stream, so a loss that stays open makes the result incomplete. */
+  readonly wantsWholeStream?: boolean | undefined;
   /** Set if the restore has left out nothing but history. */
   readonly tail?: TailOfBackup | undefined;
   /** The record of the restore makes `leftInSource` an open loss. */
@@ -167,7 +169,14 @@ function lacking(facts: StreamFacts): Part[] {
     if (isGivenUp) return { reason: "later", backup, command: suggested`relight undo ${typedName} --at ${backup}` };
     if (!missing || missing.count === 0 || verdict === "incomplete") return [];
     const { count, unit, hasExpired, isRevisions } = missing;
-    const counted = { count, unit, backup, isOpen, ...wanted };
+    const counted = {
+      count,
+      unit,
+      backup,
+      isOpen,
+      ...wanted,
+      ...(facts.wantsWholeStream && { isWanted: true as const }),
+    };
     if (isRevisions) return { ...counted, reason: "revisions", command: restoreCommand(facts, backup, "side-by-side") };
     const undo = suggested`relight undo ${typedName} ${{ typed: hasExpired ? [Flag.liftMaxAge] : [] }}`;
     const part: Part = { ...counted, reason: "missing", command: uncertainKeysCommand(facts) ?? undo };

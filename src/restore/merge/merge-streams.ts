@@ -86,6 +86,11 @@ export class StreamMerges implements Work {
     const restorable = await this.#verifySwaps(pending.filter((planned) => !isInPlace(planned)));
     const swaps = restorable.length > 0 ? await this.#compareSwaps(restorable, await this.#beginSwaps(restorable)) : [];
 
+    // Only a safety snapshot checks a queue's counters by itself, and only a repository's safety backups are incremental.
+    if (!this.#swapJob.safety.isIncremental)
+      for (const { prepared } of swaps.filter(deletesLiveStream))
+        await this.#job.review?.beforeCountersChange(prepared.plan);
+
     const ready = [...swaps, ...pending.filter(isInPlace)];
     for (const { config } of ready) this.#ready.add(config.name);
     return ready.map((planned) => ({
@@ -338,7 +343,7 @@ export class StreamMerges implements Work {
     const { session, context } = this.#job;
     const { plan } = planned.prepared;
     const started = clockOf(context).now();
-    await this.#job.review?.beforeReset(plan);
+    await this.#job.review?.beforeCountersChange(plan);
     const notes = await resetConsumer(context, session.api, planned.live?.info as StreamInfo, move).catch(
       (error: unknown) => {
         throw withSwapOffer(error, plan.stream, this.#job.choices);

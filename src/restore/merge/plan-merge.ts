@@ -1,11 +1,12 @@
 import { isRelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { applyMerge, followsLiveMessages, type Merge, type Merged } from "../../source/merge/merge-histories.ts";
-import { withoutEarlierLoss } from "../../source/moment-warnings.ts";
+import { repositoryStates } from "../../source/repository-source.ts";
 import { retry } from "../../system/until.ts";
 import { restoresTimers, withEarlyDeliveryWarning } from "../plan/early-deliveries.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
@@ -55,7 +56,8 @@ export async function planMerge(
     const appendCase = appendCaseOf(defaultPlan, choice);
     const append = appendCase && (await planAppend(options, session.api, appendCase));
     const chosen = chooseMergeMethod(defaultPlan, append, choice);
-    const planned = chosen.append ? withAppendedTimersWarning(chosen) : chosen;
+    const withTimers = chosen.append ? withAppendedTimersWarning(chosen) : chosen;
+    const planned = options.dryRun ? withEarlierLossWarning(withTimers) : withTimers;
     if (!options.missed || order.unfinished) return planned;
     return {
       ...planned,
@@ -68,6 +70,17 @@ export async function planMerge(
 function withAppendedTimersWarning(planned: PlannedMerge): PlannedMerge {
   const plan = withEarlyDeliveryWarning(planned.prepared.plan, timersLostInAppend(planned.merge));
   return { ...planned, prepared: { ...planned.prepared, plan } };
+}
+
+/** A dry run has no summary to name the losses before a chosen snapshot, which the merge does not read. */
+function withEarlierLossWarning(planned: PlannedMerge): PlannedMerge {
+  const { plan } = planned.prepared;
+  const followsLoss = repositoryStates(planned.backups).some(
+    ({ chosenSnapshot, entry }) => chosenSnapshot && entry.beforeLosses?.length,
+  );
+  if (!followsLoss) return planned;
+  const warning = `this merge will not restore messages that were lost before its backup. To list open losses: ${shellCommand`relight undo`}`;
+  return { ...planned, prepared: { ...planned.prepared, plan: { ...plan, warnings: [...plan.warnings, warning] } } };
 }
 
 /** What the stream will contain, before the restore of that content is planned. */
@@ -277,7 +290,7 @@ function swapWarnings(
     warnings.push(...publisherWarnings(live.info, target), ...keptForCopiesWarnings(configAfterFlags, streams));
     if (!versionRules(version).copiesByDurable) warnings.push(...queueOriginWarnings(configBeforeFlags, streams));
   }
-  return [...warnings, ...facts.steps.warnings, ...withoutEarlierLoss(plan.warnings)];
+  return [...warnings, ...facts.steps.warnings, ...plan.warnings];
 }
 
 function swapRefusals({ facts, order, target, additions }: Draft, { plan }: PreparedRestore): Refusal[] {

@@ -9,7 +9,6 @@ import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
-import { withoutEarlierLoss } from "../moment-warnings.ts";
 import { drain } from "../read-edited.ts";
 import { type Alignment, type AlignOptions, align } from "./align.ts";
 import { firstSince, type History, readOnly } from "./history.ts";
@@ -271,6 +270,13 @@ function bytesOf(history: History, count: number): number {
   return share(history, count, bytes ?? decodedBytes);
 }
 
-/** What a backup says of its consumers' positions is not true of a merge, which sets them itself. Pure. */
-export const warningsOfMessages = ({ description: { warnings, inexact = [] } }: History): readonly string[] =>
-  withoutEarlierLoss(warnings).filter((text) => !inexact.some((one) => one.outcome === "behind" && one.text === text));
+/**
+ * What a backup says of its consumers' positions is not true of a merge, which sets them itself. Nor is its advice about an
+ * earlier loss: a merge reports each loss that it leaves open with a command of its own. Pure.
+ */
+export const warningsOfMessages = ({
+  description: { warnings, earlierLoss, inexact = [] },
+}: History): readonly string[] =>
+  warnings.filter(
+    (text) => text !== earlierLoss && !inexact.some((one) => one.outcome === "behind" && one.text === text),
+  );
