@@ -3,10 +3,12 @@ import { describe, it } from "node:test";
 import { manyMergesWarnings } from "../../restore/merge/report/many-merges.ts";
 import { mergeResultLines } from "../../restore/merge/report/merge-report.ts";
 import { block } from "../../restore/merge/report/plan-lines.ts";
+import { joinFindings } from "../../restore/plan/fault.ts";
 import type { KeysPlan, PlannedKey } from "../../restore/plan/keys-plan.ts";
 import { withRemarkCodes } from "../../restore/plan/remarks.ts";
 import type { MergePlan, RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../restore/send/execute-restore.ts";
+import { classifyWorkers } from "../../restore/swap/classify-workers.ts";
 import { renderPlans } from "./print-plans.ts";
 
 const none = { messages: 0, firstSequence: 0, lastSequence: 0 };
@@ -109,18 +111,22 @@ describe("a brief result", () => {
   });
 
   it("omits a note about workers only if they are back, or if the plan has warned of them", () => {
-    const notes = [
-      'a client resumed reading from consumer "back"',
-      'no client of consumer "ship" has resumed yet; check again in a minute',
-      'could not confirm that clients of consumer "slow" resumed',
+    const idle = { pullsBefore: 0, cutOff: 0, pullsAfter: 0, isActive: false, isPaused: false };
+    const workers = [
+      { ...idle, name: "back", isActive: true },
+      { ...idle, name: "ship" },
+      { ...idle, name: "slow", pullsBefore: 1 },
     ];
-    const done = { plan: streamPlan("A"), seconds: 1, info: { state: {} }, outcome: { notes } };
-    const namedAfterWarning = (detail: string): readonly string[] | null => {
-      const shownPlan = withRemarkCodes(streamPlan("A"), [{ code: "stalled-workers", text: "", detail }]);
+    const outcome = joinFindings([classifyWorkers(workers, { isTimeUp: false })]);
+    const done = { plan: streamPlan("A"), seconds: 1, info: { state: {} }, outcome };
+    const namedAfterWarning = (...consumers: string[]): readonly string[] | null => {
+      const shownPlan = withRemarkCodes(streamPlan("A"), [
+        { code: "stalled-workers", text: "", detail: "", consumers },
+      ]);
       const result = block(mergeResultLines(done as unknown as ExecutedRestore, purge, shownPlan), "brief");
       return result.match(/(?<=consumer ")\w+/g);
     };
-    assert.deepEqual(namedAfterWarning('consumers "ship" and "slow"'), ["slow"]);
-    assert.deepEqual(namedAfterWarning('consumer "other"'), ["ship", "slow"]);
+    assert.deepEqual(namedAfterWarning("ship", "slow"), ["slow"]);
+    assert.deepEqual(namedAfterWarning("other"), ["ship", "slow"]);
   });
 });

@@ -42,6 +42,8 @@ const summaries: Readonly<Record<RemarkCode, string>> = {
   "max-payload":
     "messages may exceed the server's max_payload. Applications cannot publish messages of that size, and delivering one over a leaf node connection closes the connection. Raise max_payload in the server configuration",
   "message-ttl": "messages with an expired per-message TTL will be dropped",
+  "mixed-runs":
+    "streams may be missing the results of acknowledged work, because their backups are older than those listed. To avoid this, restore a snapshot that contains all streams",
   "ordered-consumers": "restart ordered consumers and watchers after the restore, or they will skip new messages",
   "paused-clients": "clients may pause for about a minute",
   redeliveries: "consumers may receive duplicate messages",
@@ -49,6 +51,8 @@ const summaries: Readonly<Record<RemarkCode, string>> = {
   "stalled-workers": "restart workers that stall for over a minute",
   uncompressed: "compressed streams may be stored uncompressed. Make sure each server has the disk space listed",
   "work-queue": "work queues will also deliver jobs that were completed after the backup",
+  "workers-not-resumed": "no client has resumed yet; check again in a minute",
+  "workers-resumed": "clients resumed reading",
 };
 
 /** The remarks that a level shows. Pure. */

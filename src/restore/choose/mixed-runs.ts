@@ -8,6 +8,7 @@ import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { mixedRunsWarning } from "../plan/mixed-runs-warning.ts";
 import { readRecords } from "../plan/read-records.ts";
+import { withRemarkCodes } from "../plan/remarks.ts";
 
 /** The part of a snapshot that tells which streams its run has read. */
 type Run = Pick<Snapshot, "started" | "finished" | "shard">;
@@ -33,7 +34,9 @@ export async function warnOfMixedRuns(
   const older = new Set(await findOlder(repository, backups, input, isMerge));
   const warning = mixedRunsWarning(input.entry);
   return states.map((state) =>
-    older.has(state) ? { ...state, warnings: [...(state.warnings ?? []), warning] } : state,
+    older.has(state)
+      ? withRemarkCodes({ ...state, warnings: [...(state.warnings ?? []), warning.text] }, [warning])
+      : state,
   );
 }
 

@@ -11,6 +11,7 @@ import { changesSettings, raisedLimits } from "../plan/choices.ts";
 import { limitChanges } from "../plan/limit-changes.ts";
 import { externalCopiesOf } from "../plan/live-copies.ts";
 import { withoutMixedRuns } from "../plan/mixed-runs-warning.ts";
+import { remarkText, warningsOf } from "../plan/remarks.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { hasStrictMirror } from "./keys/execute-keys.ts";
 import { nanosecondsOf } from "./keys/plan-keys.ts";
@@ -86,12 +87,14 @@ export async function planBucket(
       ? [...limitChanges(config, limits), ...(liftMaxAge && config.max_age ? ["max_age: removed"] : [])]
       : [];
   const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
-  const backupWarnings = states.flatMap(({ restored, warnings = [] }) => (restored || !to ? warnings : []));
+  const backupWarnings = states.flatMap((state) =>
+    state.restored || !to ? warningsOf({ ...state, warnings: state.warnings ?? [] }) : [],
+  );
   const warnings = [
     ...keys.warnings,
     ...creationWarnings(ages, keys),
     ...revisionWarnings(keys),
-    ...(action === "skip" ? withoutMixedRuns(backupWarnings) : backupWarnings),
+    ...(action === "skip" ? withoutMixedRuns(backupWarnings) : backupWarnings).map(remarkText),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin
       ? [`this bucket is a mirror and will replicate the entries restored to "${config.mirror?.name}"`]

@@ -1,4 +1,6 @@
 import { RelightError } from "../../errors.ts";
+import { codedRemarks, withRemarkCodes } from "./remarks.ts";
+
 /** Something beside a restored stream's messages that is known to be wrong. It makes the exit code 3. */
 export interface Fault {
   /** A sentence without its full stop. */
@@ -15,11 +17,12 @@ export interface Findings {
 
 type Some = { readonly [Key in keyof Findings]?: Findings[Key] | undefined };
 
-/** Pure. */
-export const joinFindings = (all: readonly Some[]): Findings => ({
-  faults: all.flatMap(({ faults = [] }) => faults),
-  notes: all.flatMap(({ notes = [] }) => notes),
-});
+/** It keeps the codes of the notes. Pure. */
+export const joinFindings = (all: readonly Some[]): Findings =>
+  withRemarkCodes(
+    { faults: all.flatMap(({ faults = [] }) => faults), notes: all.flatMap(({ notes = [] }) => notes) },
+    all.flatMap(codedRemarks),
+  );
 
 /** For views that have only a list of notes. Pure. */
 export const notesWithFaults = ({ faults = [], notes = [] }: Some): readonly string[] => [

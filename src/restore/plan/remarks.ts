@@ -9,13 +9,16 @@ export type RemarkCode =
   | "max-age"
   | "max-payload"
   | "message-ttl"
+  | "mixed-runs"
   | "ordered-consumers"
   | "paused-clients"
   | "redeliveries"
   | "replaced-messages"
   | "stalled-workers"
   | "uncompressed"
-  | "work-queue";
+  | "work-queue"
+  | "workers-not-resumed"
+  | "workers-resumed";
 
 /** A warning or note that a report of many streams prints once, followed by the `detail` of each stream. */
 export interface CodedRemark {
@@ -26,6 +29,8 @@ export interface CodedRemark {
   readonly detail: string;
   /** It asks nothing of the operator in this run, so the command line prints it only with `--verbose`. */
   readonly isDetail?: boolean | undefined;
+  /** The names of all consumers that it is about. `detail` may list only the first ones. */
+  readonly consumers?: readonly string[] | undefined;
 }
 
 /** A plain string is shared only by streams that have exactly the same one. */

@@ -91,6 +91,7 @@ export async function workerWarnings(
     code: "stalled-workers",
     text: `restart workers of ${pulling} that stall for over a minute`,
     detail: pulling,
+    consumers: pullConsumers.map(({ name }) => name),
   };
   return [
     mayUpdate

@@ -53,14 +53,18 @@ describe("what a swap says about workers", () => {
       seen({ pullsBefore: 5, pullsAfter: 1, isActive: true }),
     ];
     assert.deepEqual(all.filter(isAwaited), []);
-    assert.deepEqual(atTheEnd(all), {
-      faults: [],
-      notes: [
-        'a client resumed reading from consumer "work"',
-        'no client of consumer "polls" has resumed yet; check again in a minute',
-        'did not wait for clients of paused consumer "rests"',
-      ],
-    });
+    const { faults, notes } = atTheEnd(all);
+    assert.deepEqual(
+      { faults, notes },
+      {
+        faults: [],
+        notes: [
+          'a client resumed reading from consumer "work"',
+          'no client of consumer "polls" has resumed yet; check again in a minute',
+          'did not wait for clients of paused consumer "rests"',
+        ],
+      },
+    );
   });
 
   it("MG-58: a wait that was cut short finds no fault", () => {

@@ -1,6 +1,7 @@
 import { countText } from "../../text/text.ts";
 import { formatConsumerNames } from "../plan/consumer-names.ts";
 import type { Fault, Findings } from "../plan/fault.ts";
+import { type CodedRemark, type Remark, remarkText, withRemarkCodes } from "../plan/remarks.ts";
 
 /** What the server has shown of one consumer's workers during a swap. It counts pulls, and never says whose they are. */
 export interface SeenWorkers {
@@ -26,18 +27,23 @@ export const areBack = ({ cutOff, pullsBefore, pullsAfter, isActive }: SeenWorke
 /** Whether a worker has yet to show. One that polls, or was busy with a job, may be silent for any time. Pure. */
 export const isAwaited = (seen: SeenWorkers): boolean => seen.pullsBefore > 0 && !seen.isPaused && !areBack(seen);
 
-const resumedText = (names: string): string => `a client resumed reading from ${names}`;
-const notResumedText = (names: string): string => `no client of ${names} has resumed yet; check again in a minute`;
+function resumedNote(back: readonly SeenWorkers[]): CodedRemark {
+  const detail = formatConsumerNames(back);
+  return { code: "workers-resumed", text: `a client resumed reading from ${detail}`, detail, isDetail: true };
+}
 
-/**
- * Whether a note of {@link classifyWorkers} asks nothing new of the operator. `warned`: the consumers whose stalled
- * workers the plan has already asked to restart, as `formatConsumerNames` lists them. Pure.
- */
-export function isRoutineNote(note: string, warned = ""): boolean {
-  if (note.startsWith(resumedText(""))) return true;
-  const names = Array.from(note.matchAll(/"([^"]+)"/g), ([, name = ""]) => ({ name }));
-  const areWarned = names.every(({ name }) => warned.includes(`"${name}"`));
-  return note === notResumedText(warned) || (areWarned && note === notResumedText(formatConsumerNames(names)));
+function notResumedNote(unseen: readonly SeenWorkers[]): CodedRemark {
+  const detail = formatConsumerNames(unseen);
+  const text = `no client of ${detail} has resumed yet; check again in a minute`;
+  return { code: "workers-not-resumed", text, detail, consumers: unseen.map(({ name }) => name) };
+}
+
+/** Whether a note asks nothing new of the operator, who has seen `shownRemarks` in the plan. Pure. */
+export function isRoutineNote(note: Remark, shownRemarks: readonly CodedRemark[]): boolean {
+  if (typeof note === "string") return false;
+  if (note.code !== "workers-not-resumed") return note.isDetail === true;
+  const warned = new Set(shownRemarks.find(({ code }) => code === "stalled-workers")?.consumers);
+  return new Set(note.consumers).isSubsetOf(warned);
 }
 
 /** What a result says about workers. `isTimeUp`: healthy ones have had all the time that they need to return. Pure. */
@@ -50,11 +56,14 @@ export function classifyWorkers(all: readonly SeenWorkers[], { isTimeUp }: { rea
   });
   const note = (some: readonly SeenWorkers[] | undefined, text: (names: string) => string): string[] =>
     some ? [text(formatConsumerNames(some))] : [];
-  return {
+  const remarks = [
+    ...(groups.back ? [resumedNote(groups.back)] : []),
+    ...(groups.unseen ? [notResumedNote(groups.unseen)] : []),
+  ];
+  const findings = {
     faults: (groups.stuck ?? []).map(stuckFault),
     notes: [
-      ...note(groups.back, resumedText),
-      ...note(groups.unseen, notResumedText),
+      ...remarks.map(remarkText),
       ...note(groups.paused, (names) => `did not wait for clients of paused ${names}`),
       ...note(
         groups.seemBack,
@@ -67,6 +76,7 @@ export function classifyWorkers(all: readonly SeenWorkers[], { isTimeUp }: { rea
       ),
     ],
   };
+  return withRemarkCodes(findings, remarks);
 }
 
 function stuckFault({ name, cutOff, isActive }: SeenWorkers): Fault {

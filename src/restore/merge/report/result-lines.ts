@@ -1,5 +1,5 @@
 import { faultLines } from "../../plan/fault.ts";
-import { codedRemarks } from "../../plan/remarks.ts";
+import { codedRemarks, remarkText, resolveRemarks } from "../../plan/remarks.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
 import { isRoutineNote } from "../../swap/classify-workers.ts";
@@ -17,8 +17,9 @@ export function aftermathLines(
   { outcome, safety, safetySnapshot }: ExecutedRestore,
   { shownPlan, hasRemovedData = false }: Aftermath,
 ): Line[] {
-  const warned = codedRemarks(shownPlan).find(({ code }) => code === "stalled-workers")?.detail;
-  const notes = outcome.notes.flatMap((note) => detailsUnless(!isRoutineNote(note, warned), [`note: ${note}`]));
+  const notes = resolveRemarks(outcome.notes, codedRemarks(outcome)).flatMap((note) =>
+    detailsUnless(!isRoutineNote(note, codedRemarks(shownPlan)), [`note: ${remarkText(note)}`]),
+  );
   return [
     ...inSection("action", [...faultLines(outcome), ...notes]),
     ...inSection("aftermath", [
