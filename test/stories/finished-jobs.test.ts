@@ -8,10 +8,13 @@ import { mergePlanLines, mergeResultLines } from "../../src/restore/merge/report
 import { block } from "../../src/restore/merge/report/plan-lines.ts";
 import { blockPublishers } from "../../src/restore/swap/block-publishers.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
+import { repositorySources } from "../../src/source/repository-source.ts";
+import { selectStreams } from "../../src/source/select-streams.ts";
 import { describePlan } from "../../src/web/server/changes/restore-steps.ts";
 import { fetchMessages } from "../support/pull.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
+import { widens } from "../support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../support/undo-scene.ts";
 
 describe("an undo and the jobs that were finished since the accident", () => {
@@ -100,6 +103,29 @@ describe("an undo and the jobs that were finished since the accident", () => {
       [[14, true]],
     );
   });
+
+  for (const accident of ["deletion", "purge"]) {
+    it(`MG-59: counts appended jobs that an earlier backup restores again, after a ${accident}`, widens, async () => {
+      const scene = await sceneOf(`after-${accident}`);
+      const createQueue = async (): Promise<void> => {
+        await scene.createAgain({ retention: "workqueue" });
+        await createConsumer(scene.nc, scene.name, { durable_name: "worker" });
+      };
+      await createQueue();
+      await scene.publish(4);
+      await scene.backUp();
+      const earlier = await selectStreams(scene.repository, { snapshot: "latest", streams: [scene.name] });
+      await scene.publish(2);
+      await scene.backUp();
+      await (accident === "purge" ? purgeStream(scene.nc, scene.name) : createQueue());
+      await scene.publish(1);
+      await scene.undo({ append: true, evenIfConsumed: true });
+      await scene.consumeAll("worker", 7);
+      const sources = repositorySources(scene.repository, earlier);
+      const { plan } = await scene.mergeLatest({ sources, evenIfConsumed: true, dryRun: true });
+      assert.deepEqual([plan?.merge?.returning.messages, plan?.merge?.consumers[0]?.twice], [4, 4]);
+    });
+  }
 
   it("MG-54: keeps the order in the run that finishes a killed one", async () => {
     const scene = await sceneOf("TABLE");
