@@ -57,7 +57,7 @@ export async function planMerge(
     const append = appendCase && (await planAppend(options, session.api, appendCase));
     const chosen = chooseMergeMethod(defaultPlan, append, choice);
     const withTimers = chosen.append ? withAppendedTimersWarning(chosen) : chosen;
-    const planned = options.dryRun ? withEarlierLossWarning(withTimers) : withTimers;
+    const planned = options.dryRun ? withEarlierLossWarning(withTimers, facts) : withTimers;
     if (!options.missed || order.unfinished) return planned;
     return {
       ...planned,
@@ -73,12 +73,10 @@ function withAppendedTimersWarning(planned: PlannedMerge): PlannedMerge {
 }
 
 /** A dry run has no summary to name the losses before a chosen snapshot, which the merge does not read. */
-function withEarlierLossWarning(planned: PlannedMerge): PlannedMerge {
+function withEarlierLossWarning(planned: PlannedMerge, { backups, inputs }: MergeFacts): PlannedMerge {
   const { plan } = planned.prepared;
-  const followsLoss = repositoryStates(planned.backups).some(
-    ({ chosenSnapshot, entry }) => chosenSnapshot && entry.beforeLosses?.length,
-  );
-  if (!followsLoss) return planned;
+  const isOfSnapshot = repositoryStates(backups).some(({ chosenSnapshot }) => chosenSnapshot);
+  if (!isOfSnapshot || !inputs.some(({ description }) => description.earlierLoss)) return planned;
   const warning = `this merge will not restore messages that were lost before its backup. To list open losses: ${shellCommand`relight undo`}`;
   return { ...planned, prepared: { ...planned.prepared, plan: { ...plan, warnings: [...plan.warnings, warning] } } };
 }
