@@ -1,7 +1,7 @@
 import type { Session } from "../jetstream/session.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamName } from "../repository/snapshots/kept-backups.ts";
-import type { LostMessages } from "../source/stream-reader.ts";
+import type { LostMessages } from "../source/parts-reader.ts";
 import type { EventContext } from "../system/context.ts";
 import {
   type BackupRequest,

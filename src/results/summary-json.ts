@@ -22,7 +22,7 @@ import type { VerifiedRepository } from "../repository/verify/verify-repository.
 import type { Accident } from "../restore/choose/accident.ts";
 import type { UnprovenRemoval } from "../restore/choose/queue-purges.ts";
 import type { Fault } from "../restore/plan/fault.ts";
-import type { LostMessages } from "../source/stream-reader.ts";
+import type { LostMessages } from "../source/parts-reader.ts";
 import type { Change } from "../web/server/changes/change-log.ts";
 import type { BackupResultJson } from "./backup-result-json.ts";
 import type { ConvertedStreamJson, EditResultJson, ExtractedStreamJson } from "./edit-result-json.ts";

@@ -5,8 +5,8 @@ import { namesOnVolume } from "../system/files/names-on-volume.ts";
 import { beginExport } from "./begin-export.ts";
 import type { StreamState } from "./choose-state.ts";
 import { exportStream, refuseExport } from "./export-stream.ts";
+import type { LostMessages } from "./parts-reader.ts";
 import { repositorySources } from "./repository-source.ts";
-import type { LostMessages } from "./stream-reader.ts";
 
 export interface ExportRequest {
   readonly states: readonly StreamState[];

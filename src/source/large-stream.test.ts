@@ -13,9 +13,9 @@ import { watchedStore } from "../../test/support/watched-store.ts";
 import { restoreStream } from "../jetstream/restore.ts";
 import type { Repository } from "../repository/repository.ts";
 import { encodeArchive } from "./encode-archive.ts";
+import type { LostMessages } from "./parts-reader.ts";
 import { RepositorySource } from "./repository-source.ts";
 import { selectStreams } from "./select-streams.ts";
-import type { LostMessages } from "./stream-reader.ts";
 
 for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
   describe(`a stream of many blocks, on ${version}`, () => {

@@ -21,9 +21,10 @@ import { countText } from "../text/text.ts";
 import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-source.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
 import { earlierLossWarning, momentWarnings, restoreWarnings } from "./moment-warnings.ts";
+import type { LostMessages } from "./parts-reader.ts";
 import { consumersWithStartFloors } from "./stored-start-floors.ts";
 import { SegmentIndex } from "./stream-index.ts";
-import { type LostMessages, StreamReader } from "./stream-reader.ts";
+import { StreamReader } from "./stream-reader.ts";
 import { type LossRelation, plainState, type StreamState } from "./stream-state.ts";
 import { measureTail } from "./tail/measure-tail.ts";
 

@@ -15,7 +15,8 @@ import { countIn } from "../repository/snapshots/segment-sieve.ts";
 import type { Segment } from "../repository/snapshots/stream-record.ts";
 import type { Context } from "../system/context.ts";
 import { sum } from "../system/sum.ts";
-import type { ReadStreamOptions, StreamReader } from "./stream-reader.ts";
+import type { ReadStreamOptions } from "./parts-reader.ts";
+import type { StreamReader } from "./stream-reader.ts";
 
 /** A backward search reads this much at first, or one segment, and doubles it with each step. */
 const firstStepBytes = 256 * 1024;

@@ -4,7 +4,7 @@ import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { LostJson } from "../../results/summary-json.ts";
-import type { LostMessages } from "../../source/stream-reader.ts";
+import type { LostMessages } from "../../source/parts-reader.ts";
 import { countText, nameList, shortNameList } from "../../text/text.ts";
 import { printMessage, printText, printWarning } from "./print-text.ts";
 import { shownNames } from "./shown-names.ts";

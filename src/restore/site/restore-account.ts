@@ -10,7 +10,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import type { ExcludedEvent } from "../../source/exclude-streams.ts";
 import type { ExpiredEvent } from "../../source/expired-streams.ts";
-import type { LostMessages } from "../../source/stream-reader.ts";
+import type { LostMessages } from "../../source/parts-reader.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { type BackupRequest, selectBackups } from "../choose/choose-backups.ts";
 import { refuseForeignStreams } from "../choose/foreign-streams.ts";

@@ -10,7 +10,7 @@ import { readAccountNames } from "../../repository/sites/site-records.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import type { ExcludedEvent } from "../../source/exclude-streams.ts";
 import type { ExpiredEvent } from "../../source/expired-streams.ts";
-import type { LostMessages } from "../../source/stream-reader.ts";
+import type { LostMessages } from "../../source/parts-reader.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { statesToMerge } from "../choose/choose-backups.ts";
 import { chooseStarts, findCopies } from "../choose/choose-starts.ts";
