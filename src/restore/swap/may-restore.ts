@@ -134,11 +134,17 @@ export function neededSubjects(session: Session, prepared: PreparedRestore): rea
   const hasGaps = gapBytes(route, facts) > 0;
   const purge = `${prefix}.STREAM.PURGE.${stream}`;
   const common = [`${prefix}.STREAM.CREATE.${stream}`, update, ...plan.expected.consumers.map(consumer)];
+  const compaction = (config.num_replicas ?? 1) > 1 ? [purge, `${prefix}.STREAM.LEADER.STEPDOWN.${stream}`] : [];
   if (route === "through-mirror") {
-    const gaps = hasGaps ? [purge, interim.gapStored] : [];
+    const gaps = hasGaps ? [purge, interim.gapStored, ...compaction] : [];
     return [...common, ...transfer(origin), `${prefix}.STREAM.DELETE.${origin}`, ...gaps];
   }
   const startsLater = (facts.messages > 0 ? facts.firstSequence : facts.streamLastSequence + 1) > 1;
   const publishes = hasGaps || (facts.messages > 0 && interim.gapTo !== interim.gapStored);
-  return [...common, ...(hasGaps || startsLater ? [purge] : []), ...(publishes ? [interim.gapTo] : [])];
+  return [
+    ...common,
+    ...(hasGaps || startsLater ? [purge] : []),
+    ...(publishes ? [interim.gapTo] : []),
+    ...(facts.messages > 0 ? compaction : []),
+  ];
 }

@@ -110,7 +110,7 @@ function allowsPartOf(pattern: string, rule: SubjectRule | null | undefined): bo
 
 /** An empty request deletes a stream or resets a consumer, and subscribers would receive a message. */
 const isHarmlessToProbe = (subject: string): boolean =>
-  /^\$JS\.SNAPSHOT\.RESTORE\.|\.STREAM\.(?:RESTORE|CREATE|UPDATE|PURGE)\.[^.]+$|\.CONSUMER\.CREATE\.[^.]+\.[^.]+$/.test(
+  /^\$JS\.SNAPSHOT\.RESTORE\.|\.STREAM\.(?:RESTORE|CREATE|UPDATE|PURGE|LEADER\.STEPDOWN)\.[^.]+$|\.CONSUMER\.CREATE\.[^.]+\.[^.]+$/.test(
     subject,
   ) && subject.startsWith("$JS.");
 
@@ -120,6 +120,14 @@ const isHarmlessToProbe = (subject: string): boolean =>
  */
 const refusedPurge = JSON.stringify({ filter: "_RELIGHT.PERMISSION", seq: 1, keep: 1 });
 
+/** An empty request would move the leader, and so would one that is not JSON. */
+const refusedStepDown = JSON.stringify({ placement: 0 });
+
+function refusedBody(subject: string, prefix: string): string {
+  if (subject.startsWith(`${prefix}.STREAM.PURGE.`)) return refusedPurge;
+  return subject.startsWith(`${prefix}.STREAM.LEADER.STEPDOWN.`) ? refusedStepDown : "";
+}
+
 /** Sends an invalid request to each subject. Returns the error of the first that the user may not publish to. */
 export async function probeSubjects(
   { connection, prefix, timeoutMs }: JetStreamApi,
@@ -127,8 +135,7 @@ export async function probeSubjects(
 ): Promise<RelightError | undefined> {
   for (const subject of subjects) {
     try {
-      const body = subject.startsWith(`${prefix}.STREAM.PURGE.`) ? refusedPurge : "";
-      await connection.request(subject, body, { timeout: timeoutMs });
+      await connection.request(subject, refusedBody(subject, prefix), { timeout: timeoutMs });
     } catch (error) {
       const known = requestError(subject, error, connection.isClosed());
       if (isRelightError(known, "PERMISSION_DENIED")) return known;
