@@ -67,8 +67,12 @@ export async function extendByMirrors(
     if (!mirror) continue;
     let sequences = await selected(mirror, mirror.sequences.intersection(free), { after: since, before }, signal);
     for (const input of [newer, history]) {
-      const { present } = await align({ ...mirror, sequences }, input, { signal, mayHaveNewTimes });
-      sequences = sequences.difference(present);
+      // A mirror has a message twice after its origin was renumbered, and one pass finds only one of the copies.
+      for (let isFound = true; isFound && sequences.count > 0;) {
+        const { present } = await align({ ...mirror, sequences }, input, { signal, mayHaveNewTimes });
+        isFound = sequences.intersection(present).count > 0;
+        sequences = sequences.difference(present);
+      }
     }
     if (sequences.count === 0) continue;
     history = await withPart(history, { ...mirror, sequences });

@@ -92,9 +92,14 @@ async function findKnown(mirror: History, options: FollowOptions): Promise<Known
     const found = await findTwins(view(reference), view({ ...mirror, sequences: own }), { signal });
     const matched = unionOf(found.runs.map(({ newer }) => newer));
     if (matched.count < found.present.count - found.appended.count) return undefined;
-    twins.push(...found.runs.map(({ newer, offset }) => ({ sequences: newer, offset })));
+    // If the mirror has a message twice, two references can each match one copy. The second copy gets no place.
+    const taken = unionOf(twins.map(({ sequences, offset }) => shifted(sequences, offset)));
+    const placed = found.runs
+      .map(({ newer, offset }) => ({ sequences: shifted(shifted(newer, offset).difference(taken), -offset), offset }))
+      .filter(({ sequences }) => sequences.count > 0);
+    twins.push(...placed);
     if (reference !== origin) younger.push(found.younger);
-    own = own.difference(matched);
+    own = own.difference(unionOf(placed.map(({ sequences }) => sequences)));
   }
   return { twins, own, afterEarlier: younger.reduce((all, one) => all.intersection(one), own) };
 }
