@@ -276,7 +276,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       await stage.publish("JOBS.a", "unseen", 5);
       const purgedAt = await moment();
       await purgeStream(stage.nc, "JOBS");
-      await stage.expect(0, "backup");
+      await stage.expect(16, "backup");
       assert.match(await stage.expect(0, "undo"), /JOBS lost messages/);
       const { in_no_backup: gaps } = await reportOf("restore", "latest", "--if-exists", "merge");
       assert.deepEqual(
