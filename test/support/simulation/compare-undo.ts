@@ -25,6 +25,9 @@ export async function compareUndoWithStatus(installation: Installation, status: 
   // An alarm of the cluster stands for those of its streams.
   const hasClusterAlarm = status.alarms.some(({ kind }) => kind === "cluster");
   const explained = new Set(hasClusterAlarm ? keysOf(status.streams.filter(({ state }) => state !== "safe")) : []);
+  // Nothing can be restored from the unreadable backup that such a warning is about.
+  for (const key of keysOf(status.alarms.filter(({ text }) => text.includes("could not be checked for data loss"))))
+    explained.add(key);
   for (const key of listed.symmetricDifference(shown).difference(explained)) {
     // Its messages may have expired between the backup and the listing.
     const spec = installation.ledgers.get(key)?.spec;
