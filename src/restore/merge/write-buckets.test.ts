@@ -469,4 +469,22 @@ describe("KY-15: a copy with a later value of a purged key", () => {
     assert.deepEqual(refusals, []);
     assert.match(String(warnings), /reach 1 stream in other accounts or domains: "AUDIT\/COPY"/);
   });
+
+  for (const [accident, key] of [
+    ["a rollback", "k0"],
+    ["a purge", "added"],
+  ] as const) {
+    it(`is read from another account after ${accident} that has left every backed-up key an entry`, async () => {
+      const scene = await (key === "k0" ? rolledBackBucket() : purgedBucket());
+      await scene.now();
+      const mirror = scene.server.create({ name: "COPY", mirror: { name: "KV_b", external: { api: "X" } } });
+      if (key === "k0") mirror.lastSequence = 60;
+      mirror.add(`$KV.b.${key}`, "later");
+      for (let count = 0; count < 50; count++) scene.put("new", "a");
+      const { api } = scene.server.session;
+      const copy = { info: await api.streamInfo("COPY"), home: { account: "AUDIT", api }, kind: "mirror", seen: 0 };
+      assert.deepEqual(await scene.execute(await scene.prepare({ externalCopies: [copy as ExternalLiveCopy] })), []);
+      assert.equal(scene.values[key], "later");
+    });
+  }
 });

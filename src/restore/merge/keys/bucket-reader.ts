@@ -13,7 +13,7 @@ import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
 import type { ComparedKeys, KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
 import type { KeysSituation } from "./keys-situation.ts";
-import { hasWritesAfter, isExactMirror, lastWriteOf, localCopiesOf } from "./newer-in-copies.ts";
+import { type DownstreamStream, hasWritesAfter, isExactMirror, lastWriteOf, localCopiesOf } from "./newer-in-copies.ts";
 import { nanosecondsOf } from "./plan-keys.ts";
 import { PlanMemory } from "./plan-memory.ts";
 import {
@@ -52,6 +52,8 @@ interface ReaderOptions extends KeysOptions {
   readonly kind: BucketKind;
   /** Extra backups from around a mass deletion. They supply its delete markers, and values for the deleted keys. */
   readonly evidenceBackups: readonly BucketBackup[];
+  /** Mirrors in other accounts and domains that supply values, like those in the bucket's own account. */
+  readonly externalMirrors: readonly DownstreamStream[];
 }
 
 type BackupContents = Map<BucketContents, BackupSource>;
@@ -66,7 +68,7 @@ interface Pass extends Pick<KeysSituation, "live" | "info"> {
   readonly backups: BackupContents;
   /** The contents of `evidenceBackups`. */
   readonly evidence: BackupContents;
-  readonly mirrors: Map<BucketContents, StreamInfo>;
+  readonly mirrors: Map<BucketContents, DownstreamStream>;
 }
 
 /** `settled` counts the keys that need no write, and `markers` lists the delete markers around mass deletions. */
@@ -77,9 +79,20 @@ interface BucketReading extends Pass, Pick<KeysSituation, "settled" | "markers">
 
 /** Which mirrors are read, and from what time on. */
 interface MirrorChoice extends Pick<BucketReading, "ignoredCopies"> {
-  readonly names: readonly string[];
+  readonly mirrors: readonly DownstreamStream[];
   readonly writtenAfterNs: bigint;
 }
+
+/** Whether the plan restores the values that a copy received after the backups. Pure. */
+export function suppliesValues(bucket: string, copy: StreamInfo, options: KeysOptions): boolean {
+  const { to: pointInTime, select: messageFilter, isForeign: isFromOtherInstallation, deletions = [] } = options;
+  const wantsBackedUpValues = pointInTime !== undefined || messageFilter || isFromOtherInstallation;
+  // After a mass deletion a mirror is of no use, because it has copied the deletions.
+  return !wantsBackedUpValues && deletions.length === 0 && isMirrorOf(bucket, copy);
+}
+
+const isMirrorOf = (bucket: string, copy: StreamInfo): boolean =>
+  copy.config.mirror?.name === bucket && isExactMirror(copy);
 
 /** Reads the entries of a bucket from its backups, its mirrors and the live stream, within the available memory. */
 export class BucketReader {
@@ -173,74 +186,60 @@ export class BucketReader {
 
   /** A purge does not reach a mirror, so a mirror may have values that are newer than any backup. */
   #chooseMirrors(backups: readonly BucketContents[]): MirrorChoice {
-    if (backups.length === 0) return { names: [], writtenAfterNs: 0n, ignoredCopies: [] };
-    const { stream, streams = [] } = this.#options;
+    if (backups.length === 0) return { mirrors: [], writtenAfterNs: 0n, ignoredCopies: [] };
+    const { stream, streams = [], externalMirrors } = this.#options;
     const lastBackedUpNs = lastWriteOf(backups);
     const writtenAfterNs = this.#pointInTimeNs ?? lastBackedUpNs;
     const copies = localCopiesOf(stream, streams);
-    const names = copies
+    const isSupplier = (copy: StreamInfo): boolean => suppliesValues(stream, copy, this.#options);
+    const localMirrors = copies
       .filter((copy) => hasWritesAfter(copy, writtenAfterNs))
-      .filter((copy) => this.#suppliesValues(copy) || this.#mustBeReverted(copy))
-      .map(({ config }) => config.name);
+      .filter((copy) => isSupplier(copy) || this.#mustBeReverted(copy))
+      .map((info) => ({ info }));
 
     // The restore may overwrite newer values in the copies that supply none, so the plan warns about those.
     const revertsBackedUpWrites = writtenAfterNs < lastBackedUpNs;
     const warnAfterNs = revertsBackedUpWrites ? writtenAfterNs : lastBackedUpNs;
     const newerCopies = copies.filter((copy) => hasWritesAfter(copy, warnAfterNs));
-    return { names, writtenAfterNs, ignoredCopies: newerCopies.filter((copy) => !this.#suppliesValues(copy)) };
-  }
-
-  #suppliesValues(copy: StreamInfo): boolean {
-    const { select: messageFilter, isForeign: isFromOtherInstallation, deletions = [] } = this.#options;
-    const wantsBackedUpValues = this.#pointInTimeNs !== undefined || messageFilter || isFromOtherInstallation;
-    // After a mass deletion a mirror is of no use, because it has copied the deletions.
-    return !wantsBackedUpValues && deletions.length === 0 && this.#isOwnMirror(copy);
+    const ignoredCopies = newerCopies.filter((copy) => !isSupplier(copy));
+    return { mirrors: [...localMirrors, ...externalMirrors], writtenAfterNs, ignoredCopies };
   }
 
   /** A mirror that serves the bucket's reads has to be reverted to the point in time as well. */
   #mustBeReverted(copy: StreamInfo): boolean {
     const servesReads = this.#options.kind === "key-value" && Boolean(copy.config.mirror_direct);
-    return this.#pointInTimeNs !== undefined && servesReads && this.#isOwnMirror(copy);
-  }
-
-  #isOwnMirror(copy: StreamInfo): boolean {
-    return copy.config.mirror?.name === this.#options.stream && isExactMirror(copy);
+    return this.#pointInTimeNs !== undefined && servesReads && isMirrorOf(this.#options.stream, copy);
   }
 
   async #readMirrors(
-    { names, writtenAfterNs }: MirrorChoice,
+    { mirrors, writtenAfterNs }: MirrorChoice,
     newFilter: () => KeptKeys | undefined,
   ): Promise<BucketReading["mirrors"]> {
-    const mirrors = await Array.fromAsync(names, (name) => this.#readStream(name, newFilter(), { writtenAfterNs }));
-    return new Map(mirrors.map(({ contents, info }) => [contents, info]));
+    const read = async ({ info: listed, home }: DownstreamStream): Promise<[BucketContents, DownstreamStream]> => {
+      const api = home?.api ?? this.#api;
+      const info = await api.streamInfo(listed.config.name);
+      const dedicate = home ? home.session?.dedicate : this.#options.dedicate;
+      const options = { ...this.#scanOptions(newFilter()), writtenAfterNs, dedicate };
+      return [await readLiveContents(api, info, options), { info, home }];
+    };
+    return new Map(await Array.fromAsync(mirrors, read));
   }
 
-  #readBucket(backups: BackupContents, filter: KeptKeys | undefined): Promise<StreamReading> {
-    return this.#readStream(this.#options.stream, filter, { backupEnd: this.#findBackupEnd(backups) });
+  async #readBucket(backups: BackupContents, filter: KeptKeys | undefined): Promise<StreamReading> {
+    const { stream, dedicate, historySinceMs } = this.#options;
+    const info = await this.#api.streamInfo(stream);
+    const contents = await readLiveContents(this.#api, info, {
+      ...this.#scanOptions(filter),
+      since: historySinceMs === undefined ? undefined : nanosecondsOf(new Date(historySinceMs)),
+      backupEnd: this.#findBackupEnd(backups),
+      dedicate,
+    });
+    return { contents, info };
   }
 
   #findBackupEnd(backups: BackupContents): number | undefined {
     return [...backups.keys()].findLast(({ origin }) => !origin.isAfterLoss && !origin.isAfterMoment)?.origin
       .lastSequence;
-  }
-
-  /** Reads the bucket or a mirror. By default, it reads the writes of all times. */
-  async #readStream(
-    name: string,
-    filter: KeptKeys | undefined,
-    { writtenAfterNs = -1n, backupEnd }: Pick<LiveOptions, "writtenAfterNs" | "backupEnd">,
-  ): Promise<StreamReading> {
-    const { stream: bucketName, dedicate, historySinceMs } = this.#options;
-    const info = await this.#api.streamInfo(name);
-    const isRestoredBucket = name === bucketName && historySinceMs !== undefined;
-    const contents = await readLiveContents(this.#api, info, {
-      ...this.#scanOptions(filter),
-      since: isRestoredBucket ? nanosecondsOf(new Date(historySinceMs)) : undefined,
-      writtenAfterNs,
-      backupEnd,
-      dedicate,
-    });
-    return { contents, info };
   }
 
   #scanOptions(filter: KeptKeys | undefined): ContentsOptions {

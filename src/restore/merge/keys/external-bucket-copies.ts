@@ -25,14 +25,25 @@ export function withOnlyValues(
 ): ExternalLiveCopy[] {
   const lastWrite = lastWriteOf(backups);
   const isRecreated = (parseRfc3339(info.created) ?? 0n) > lastWrite;
-  const writesMissingKeys = writes.some(({ live }) => !live);
+  const hasLostWrites = writes.some(({ live, old }) => !live || (old !== undefined && live.time < old.entry.time));
   return copies.filter((copy) => {
     // A source gives its messages later times, so only its position shows that it ends with a backup.
     const endsWithBackup =
       copy.isExact && !isRecreated && backups.some(({ origin }) => origin.lastSequence === copy.seen);
-    const mayDifferFromLive = writesMissingKeys || isRecreated || copy.seen > info.state.last_seq;
+    const mayDifferFromLive = hasLostWrites || isRecreated || copy.seen > info.state.last_seq;
     return mayDifferFromLive && !endsWithBackup && hasWritesAfter(copy.info, lastWrite);
   });
+}
+
+/**
+ * The copies that may have a value which both the bucket and its backups lack. That includes a mirror with keys that were
+ * created after the backups and then purged, for which the backups cause no write. Pure.
+ */
+export function withLostValues(copies: readonly ExternalLiveCopy[], undo: BucketUndo): ExternalLiveCopy[] {
+  const lastWrite = lastWriteOf(undo.backups);
+  const outlastsBucket = ({ kind, info }: ExternalLiveCopy): boolean =>
+    kind === "mirror" && info.state.first_seq < undo.info.state.first_seq && hasWritesAfter(info, lastWrite);
+  return [...new Set([...withOnlyValues(copies, undo), ...copies.filter(outlastsBucket)])];
 }
 
 /** Pure. */

@@ -38,10 +38,11 @@ export function* byOrigin(
       Number.POSITIVE_INFINITY,
     );
     const lastSequence = entries.reduce((last, { sequence }) => Math.max(last, sequence), 0);
-    const stream = prepared.mirrors.get(from) ?? info;
+    const mirror = prepared.mirrors.get(from);
+    const stream = mirror?.info ?? info;
     const history = { ...stream, state: { ...stream.state, first_seq: firstSequence, last_seq: lastSequence } };
     const select = { firstSequence, lastSequence };
-    if (!source) yield [liveFeed(api, history, { signal }), group];
+    if (!source) yield [liveFeed(mirror?.home?.api ?? api, history, { signal }), group];
     else if (prepared.plan.kind === "objects") yield [chunkFeed({ signal }, source, from, entries), group];
     else yield [backupFeed(source, { signal, select, only: sequencesOf(entries) }), group];
   }

@@ -56,12 +56,14 @@ export function overwrittenCopyWarnings(copies: readonly DownstreamStream[], wri
 }
 
 /** Says which values are not the backup's. Pure. */
-export function mirroredValueWarnings(mirrors: readonly BucketContents[], writes: readonly KeyWrite[]): string[] {
-  return mirrors.flatMap((mirror) => {
-    const { length } = writes.filter(({ old }) => old?.from === mirror);
-    const { name } = mirror.origin.config;
+export function mirroredValueWarnings(
+  mirrors: ReadonlyMap<BucketContents, DownstreamStream>,
+  writes: readonly KeyWrite[],
+): string[] {
+  return [...mirrors].flatMap(([contents, mirror]) => {
+    const { length } = writes.filter(({ old }) => old?.from === contents);
     if (length === 0) return [];
     const instead = `To revert to a point in time instead, run the undo command with ${Flag.at}`;
-    return `using ${countText(length, "value")} from mirror "${name}", which is newer than the backup. ${instead}`;
+    return `using ${countText(length, "value")} from mirror "${copyName(mirror)}", which is newer than the backup. ${instead}`;
   });
 }

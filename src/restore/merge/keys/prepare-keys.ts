@@ -12,10 +12,10 @@ import { currentDate } from "../../../system/context.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
 import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
 import { chunkPrefix, entryPrefix, keyStart } from "./bucket-entry.ts";
-import { BucketReader, type KeysOptions } from "./bucket-reader.ts";
+import { BucketReader, type KeysOptions, suppliesValues } from "./bucket-reader.ts";
 import { type DeletionEvidence, deletionAfterLoss, findDeletionEvidence } from "./deletion-evidence.ts";
 import type { DetectedDeletion } from "./deletion-extent.ts";
-import { externalCopyWarnings, unsavedCopyRefusals, withOnlyValues } from "./external-bucket-copies.ts";
+import { externalCopyWarnings, unsavedCopyRefusals, withLostValues, withOnlyValues } from "./external-bucket-copies.ts";
 import { KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
 import {
@@ -35,7 +35,7 @@ export interface PreparedKeys extends PlannedKeys {
   readonly info: StreamInfo;
   readonly live: BucketContents;
   readonly sources: ReadonlyMap<BucketContents, BackupSource>;
-  readonly mirrors: ReadonlyMap<BucketContents, StreamInfo>;
+  readonly mirrors: ReadonlyMap<BucketContents, DownstreamStream>;
   /** Downstream streams in which the writes can overwrite a value that no backup has. */
   readonly endangeredCopies: readonly DownstreamStream[];
 }
@@ -49,8 +49,17 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const evidence = await findDeletionEvidence(options.backups, await deletionsToUndo(options));
   const prepared = await readAndPlan(api, stream, options, evidence);
   const unread = options.to ? [] : await findBackupsOfUnreadWrites(prepared, options);
-  if (unread.length === 0) return prepared;
-  return await readAndPlan(api, stream, options, { ...evidence, backups: [...evidence.backups, ...unread] });
+  const externalMirrors = chooseExternalMirrors(prepared, options);
+  if (unread.length + externalMirrors.length === 0) return prepared;
+  const moreEvidence = { ...evidence, backups: [...evidence.backups, ...unread] };
+  return await readAndPlan(api, stream, options, moreEvidence, externalMirrors);
+}
+
+/** Each leaf node can have a mirror, so those outside the account are read only if a first plan shows the need. */
+function chooseExternalMirrors({ info, sources, writes }: PreparedKeys, options: KeysOptions): DownstreamStream[] {
+  if (sources.size === 0) return [];
+  const copies = withLostValues(options.externalCopies ?? [], { info, backups: [...sources.keys()], writes });
+  return copies.filter((copy) => suppliesValues(info.config.name, copy.info, options));
 }
 
 /** Only the plan knows where a mass deletion has ended, and so which writes came before its markers. */
@@ -73,6 +82,7 @@ async function readAndPlan(
   stream: string,
   options: KeysOptions,
   { deletions, backups: evidenceBackups }: DeletionEvidence,
+  externalMirrors: readonly DownstreamStream[] = [],
 ): Promise<PreparedKeys> {
   const { to, isForeign, externalCopies = [] } = options;
   const { config, created } = await api.streamInfo(stream);
@@ -84,7 +94,7 @@ async function readAndPlan(
   // The chunks and the metadata of objects depend on each other, so an object store is read in one pass and kept whole.
   using comparison =
     kind === "key-value" ? new KeyComparison({ isForeign, predatesBackup, deletions, to, selection }) : undefined;
-  const reader = new BucketReader(api, { ...options, stream, kind, evidenceBackups });
+  const reader = new BucketReader(api, { ...options, stream, kind, evidenceBackups, externalMirrors });
   const { backups, evidence, mirrors, live, info, settled, markers, ignoredCopies } = await reader.read(comparison);
 
   const planned = planKeys({
@@ -106,16 +116,17 @@ async function readAndPlan(
     maxPayload: maxPayloadOf(api),
     info: { ...info, config: { ...info.config, ...options.limits } },
   });
+  const unreadCopies = externalCopies.filter((copy) => !externalMirrors.includes(copy));
   const newerCopies = [
     ...ignoredCopies.map((copy) => ({ info: copy })),
-    ...withOnlyValues(externalCopies, { info, backups: [...backups.keys()], writes: planned.writes }),
+    ...withOnlyValues(unreadCopies, { info, backups: [...backups.keys()], writes: planned.writes }),
   ];
   const endangeredCopies = copiesToSave(newerCopies, planned.writes);
   const refusals = [...planned.refusals, ...unsavedCopyRefusals(stream, endangeredCopies)];
   if (kind === "objects" && planned.writes.length > 0) refusals.push(...(await namesakeRefusals(api, info)));
   const warnings = [
     ...planned.warnings,
-    ...mirroredValueWarnings([...mirrors.keys()], planned.writes),
+    ...mirroredValueWarnings(mirrors, planned.writes),
     ...externalCopyWarnings(externalCopies, planned.writes),
     ...overwrittenCopyWarnings(newerCopies, planned.writes),
   ];
