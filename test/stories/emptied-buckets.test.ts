@@ -3,13 +3,14 @@ import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { sameMomentMs } from "../../src/jetstream/server-times.ts";
 import { AgentProcess } from "../support/agent-process.ts";
 import { RawBucket, RawObjectStore } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { SharedRepository, withConnection } from "../support/sites.ts";
-import { createStream } from "../support/stream-setup.ts";
+import { createConsumer, createStream } from "../support/stream-setup.ts";
 import { widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
@@ -79,6 +80,17 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await stage.expect(0, "backup", "wiped");
     await stage.expect(0, "undo", "wiped", "--yes");
     assert.deepEqual(await bucket.values(), { ...valuesOf(keys), later: "stays" });
+  });
+
+  it("KY-17: is not all that a recreated bucket lacks if a durable consumer went with it", widens, async () => {
+    await (await RawBucket.create(stage.nc, "indexed")).put("key", "1");
+    await createConsumer(stage.nc, "KV_indexed", { durable_name: "indexer", ack_policy: "explicit" });
+    await stage.expect(0, "backup", "indexed");
+    await sleep(sameMomentMs);
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_indexed");
+    const bucket = await RawBucket.create(stage.nc, "indexed");
+    assert.match(await stage.expect(3, "undo", "indexed", "--yes"), /Action required: consumer "indexer"/);
+    assert.deepEqual(await bucket.values(), { key: "1" });
   });
 
   it("is a loss if it strikes between the bucket's restore and the next backup", async () => {

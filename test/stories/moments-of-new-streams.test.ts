@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { sameMomentMs } from "../../src/jetstream/server-times.ts";
 import { type ScratchDirectory, scratchDirectory } from "../../src/system/files/scratch-directory.ts";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
@@ -150,16 +151,24 @@ describe("a moment", () => {
   });
 
   it(
-    "in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's",
+    "KY-13: in a new KV bucket whose first sequences are gone is refused until a backup has seen the bucket",
     widens,
     async () => {
       await (await RawBucket.create(stage.nc, "unclear")).put("old", "1");
       await stage.expect(0, "backup", "KV_unclear");
+      await sleep(sameMomentMs);
       await jsRequest(stage.nc, "STREAM.DELETE.KV_unclear");
       const bucket = await RawBucket.create(stage.nc, "unclear", { max_msgs_per_subject: 1 });
       for (const value of ["1", "2"]) await bucket.put("fresh", value);
-      const plan = await stage.expect(0, "undo", "unclear", "--at", await moment(), "--dry-run");
-      assert.match(plan, /1 value from before the bucket's creation/);
+      const undo = ["undo", "unclear", "--yes", "--at"];
+      const time = await moment();
+      const refusal = await stage.expect(1, ...undo, time);
+      assert.match(refusal, /1 value from before the bucket's creation.*relight backup KV_unclear/s);
+      const [, earlier = ""] = /specify\s+the\s+time\s+(\S+Z)/.exec(refusal) ?? assert.fail(refusal);
+      assert.match(await stage.expect(0, ...undo, earlier, "--key", "old", "--dry-run"), /1 key will be restored/);
+      await stage.expect(16, "backup", "KV_unclear");
+      await stage.expect(0, ...undo, time);
+      assert.deepEqual(await bucket.values(), { fresh: "2" });
     },
   );
 

@@ -1,3 +1,4 @@
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -5,14 +6,16 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, repositoryStates, streamSource } from "../../source/repository-source.ts";
 import { plainState, type StreamState } from "../../source/stream-state.ts";
-import { countText, shortNameList, timeText } from "../../text/text.ts";
+import { countText, timeText } from "../../text/text.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { changesSettings, raisedLimits } from "../plan/choices.ts";
+import type { Fault } from "../plan/fault.ts";
 import { limitChanges } from "../plan/limit-changes.ts";
 import { externalCopiesOf } from "../plan/live-copies.ts";
 import { withoutMixedRuns } from "../plan/mixed-runs-warning.ts";
 import { remarkText, warningsOf } from "../plan/remarks.ts";
-import type { RestorePlan } from "../plan/restore-plan.ts";
+import type { Refusal, RestorePlan } from "../plan/restore-plan.ts";
+import { findMissingConsumers } from "./bucket-consumers.ts";
 import { hasStrictMirror } from "./keys/execute-keys.ts";
 import { nanosecondsOf } from "./keys/plan-keys.ts";
 import { type KeysOptions, type PreparedKeys, prepareKeys } from "./keys/prepare-keys.ts";
@@ -26,6 +29,8 @@ export interface PlannedBucket {
   readonly backups: readonly BucketBackup[];
   /** Those that the job was given, oldest first. */
   readonly sources: readonly BackupSource[];
+  /** What will still be wrong after the writes. */
+  readonly faults: readonly Fault[];
 }
 
 export interface LiveBucket {
@@ -68,7 +73,7 @@ export async function planBucket(
   const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
   const deletions = deletionsIn(states);
   const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: choices.cut?.select, deletions };
-  const keys = await prepareKeys(session.api, stream, {
+  const prepared = await prepareKeys(session.api, stream, {
     ...wanted,
     revision,
     streams,
@@ -80,19 +85,21 @@ export async function planBucket(
     onRead,
     dedicate: session.dedicate,
   });
+  const keys = { ...prepared, refusals: [...prepared.refusals, ...creationRefusals(ages, prepared)] };
   const { config, state } = keys.info;
   const action = chooseAction(keys);
   const changes =
     action === "merge"
       ? [...limitChanges(config, limits), ...(liftMaxAge && config.max_age ? ["max_age: removed"] : [])]
       : [];
-  const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
+  const usedBackups = described.filter((_, at) => ages[at] !== "replaced");
+  const missingConsumers = await findMissingConsumers(session.api, keys.info, usedBackups);
   const backupWarnings = states.flatMap((state) =>
     state.restored || !to ? warningsOf({ ...state, warnings: state.warnings ?? [] }) : [],
   );
   const warnings = [
     ...keys.warnings,
-    ...creationWarnings(ages, keys),
+    ...creationWarnings(ages, keys.info),
     ...revisionWarnings(keys),
     ...(action === "skip" ? withoutMixedRuns(backupWarnings) : backupWarnings).map(remarkText),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
@@ -100,7 +107,7 @@ export async function planBucket(
       ? [`this bucket is a mirror and will replicate the entries restored to "${config.mirror?.name}"`]
       : []),
     ...(changesSettings(choices) ? ["the configuration of the existing bucket is not changed"] : []),
-    ...(await missingConsumers(session, keys.info, new Set(durables.map(({ name }) => name)))),
+    ...missingConsumers.warnings,
   ];
   const plan: RestorePlan = {
     stream,
@@ -123,7 +130,8 @@ export async function planBucket(
       streamLastSequence: state.last_seq,
     },
   };
-  return { plan, keys, backups, sources };
+  const selectsPart = Boolean(patterns?.length || revision || choices.cut);
+  return { plan, keys, backups, sources, faults: selectsPart ? [] : missingConsumers.faults };
 }
 
 function chooseAction({ refusals, writes }: PreparedKeys): RestorePlan["action"] {
@@ -139,26 +147,34 @@ export const deletionsIn = (states: readonly StreamState[]): NonNullable<KeysOpt
 type Age = "current" | "replaced" | "unclear";
 
 /** Some restores, and an update on an older server, change the time of creation too. Only reused sequences are proof. */
-function ageOf({ config, facts }: BackupDescription, live: StreamInfo, to: Date): Age {
+function ageOf({ config, created, facts }: BackupDescription, live: StreamInfo, to: Date): Age {
   const { messages, first_seq: first, first_ts: firstTime } = live.state;
   const createdMs = Date.parse(live.created);
   const isBetween = createdMs > Date.parse(facts.lastTime ?? "") && createdMs <= to.getTime();
   const hasOlder = messages > 0 && Date.parse(firstTime) < createdMs;
   if (config.name !== live.config.name || !isBetween || hasOlder) return "current";
-  return first <= facts.lastSequence ? "replaced" : "unclear";
+  if (first <= facts.lastSequence) return "replaced";
+  // A bucket that was restored before its backup is younger than its messages too.
+  return isAmong(created ?? "", [live.created]) ? "current" : "unclear";
 }
 
-function creationWarnings(ages: readonly Age[], { info, writes, live }: PreparedKeys): string[] {
-  const created = timeText(info.created);
-  if (ages.includes("replaced"))
-    return [`the bucket was recreated at ${created}; specify an earlier time to restore keys from the previous bucket`];
-  const createdNs = nanosecondsOf(new Date(info.created));
-  const { length } = writes.filter(({ old }) => old && old.from !== live && old.entry.time < createdNs);
-  if (!ages.includes("unclear") || length === 0) return [];
+function creationWarnings(ages: readonly Age[], { created }: StreamInfo): string[] {
+  if (!ages.includes("replaced")) return [];
   return [
-    `the plan includes ${countText(length, "value")} from before the bucket's creation time (${created}). Unless the bucket was ` +
-      "restored or updated then, these values belong to a deleted bucket and did not exist at the specified time",
+    `the bucket was recreated at ${timeText(created)}; specify an earlier time to restore keys from the previous bucket`,
   ];
+}
+
+/** If the bucket was recreated, values from before that did not exist at the point in time. Its next backup settles that. */
+function creationRefusals(ages: readonly Age[], { info, writes, live }: PreparedKeys): Refusal[] {
+  const created = new Date(info.created);
+  const { length } = writes.filter(({ old }) => old && old.from !== live && old.entry.time < nanosecondsOf(created));
+  if (!ages.includes("unclear") || length === 0) return [];
+  const text = `${countText(length, "value")} from before the bucket's creation (${timeText(info.created)}) may not have existed at the specified time`;
+  const hint =
+    `To restore those values, specify the time ${new Date(+created - 1).toISOString()}. ` +
+    `Otherwise back up the bucket first, then retry: ${shellCommand`relight backup ${info.config.name}`}`;
+  return [{ code: "rolled-back", text, hint }];
 }
 
 function revisionWarnings({ plan: { revision }, info }: PreparedKeys): string[] {
@@ -205,15 +221,6 @@ async function aroundMoment(source: BackupSource, to: Date): Promise<readonly Bu
   const { warnings } = await streamSource(repository, source.state);
   if (warnings.length === 0) return [{ source, takenAt: to.toISOString(), isOfMoment: true }];
   return [...around.slice(0, 1), { source }, ...around.slice(1)];
-}
-
-/** Their positions mean nothing among the new revisions. */
-async function missingConsumers({ api }: Session, info: StreamInfo, backedUp: ReadonlySet<string>): Promise<string[]> {
-  if (backedUp.size === 0) return [];
-  const { consumers, missing } = await api.consumers(info.config.name);
-  const live = new Set([...consumers.map(({ name }) => name), ...missing]);
-  const gone = [...backedUp].filter((name) => !live.has(name));
-  return gone.length > 0 ? [`deleted consumers are not restored: ${shortNameList(gone)}`] : [];
 }
 
 /** A server stores a write's condition with it, and tests that again wherever the message goes next. */

@@ -7,6 +7,7 @@ import { outcomeText } from "../../../test/support/memory-jetstream/merge-scene.
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { hasFaults } from "../job/restore-result.ts";
 import type { ExternalLiveCopy } from "../plan/live-copies.ts";
 import type { BucketBackup } from "./keys/read-contents.ts";
 
@@ -215,6 +216,34 @@ describe("the plan for a KV bucket", () => {
     scene.put("new", "b");
     assert.equal(outcomeText(await scene.undo({}, { request: { at: await scene.now() } })), "skipped");
     assert.deepEqual(scene.values, { b: "new" });
+  });
+
+  it("KY-13: refuses values from before the bucket's creation, unless the backup is of this very bucket", async () => {
+    for (const isBackedUpSince of [false, true]) {
+      const scene = new KeyValueScene();
+      scene.put("old", "a");
+      const created = (await scene.now()).toISOString();
+      scene.stream.created = isBackedUpSince ? created : "2020-01-01T00:00:00Z";
+      await scene.checkpoint();
+      scene.stream.created = created;
+      scene.stream.purge();
+      const result = await scene.undo({}, { request: { at: await scene.now() } });
+      assert.deepEqual([result.status, scene.values], isBackedUpSince ? ["restored", { a: "old" }] : ["refused", {}]);
+    }
+  });
+
+  it("KY-17: reports a missing consumer as a fault only if it went with the previous bucket", async () => {
+    for (const isRecreated of [true, false]) {
+      const scene = new KeyValueScene();
+      scene.stream.created = "2020-01-01T00:00:00Z";
+      scene.put("old", "a");
+      scene.stream.setConsumer("indexer", 0, { durable_name: "indexer" });
+      await scene.checkpoint();
+      scene.stream.consumers.clear();
+      if (isRecreated) scene.recreate();
+      else scene.stream.purge();
+      assert.equal(hasFaults(await scene.undo()), isRecreated);
+    }
   });
 
   it("treats a directory as foreign unless its creation time is the bucket's", async () => {
