@@ -52,7 +52,8 @@ describe("a moment", () => {
           /history was interrupted after the backup from/,
         );
       }
-      await stage.expect(0, "undo", name, "--at", late, "--yes");
+      const result = await stage.expect(0, "undo", name, "--at", late, "--yes");
+      assert.match(result, /1 key is only in the backup/);
       assert.deepEqual(await bucket.values(), { fresh: "1", both: "new" });
     });
   }

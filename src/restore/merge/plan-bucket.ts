@@ -27,7 +27,7 @@ export interface PlannedBucket {
   readonly plan: RestorePlan;
   readonly keys: PreparedKeys;
   readonly backups: readonly BucketBackup[];
-  /** Those that the job was given, oldest first. */
+  /** Those that the job was given, oldest first. Empty if all are of a bucket that was replaced before the point in time. */
   readonly sources: readonly BackupSource[];
   /** What will still be wrong after the writes. */
   readonly faults: readonly Fault[];
@@ -131,7 +131,8 @@ export async function planBucket(
     },
   };
   const selectsPart = Boolean(patterns?.length || revision || choices.cut);
-  return { plan, keys, backups, sources, faults: selectsPart ? [] : missingConsumers.faults };
+  const usedSources = ages.every((age) => age === "replaced") ? [] : sources;
+  return { plan, keys, backups, sources: usedSources, faults: selectsPart ? [] : missingConsumers.faults };
 }
 
 function chooseAction({ refusals, writes }: PreparedKeys): RestorePlan["action"] {
