@@ -1,6 +1,7 @@
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { compareStates, type LossKind } from "./compare-states.ts";
 import { hasResetCreation, hasSameCreation, type StreamEvidence } from "./creation-time.ts";
+import { isRefilledQueue } from "./refilled-queue.ts";
 import { type CurrentStream, deletionsAfter, type Markers, markersOf } from "./stream-change.ts";
 
 /** A stream at a later moment: live, or in a later backup. */
@@ -54,8 +55,9 @@ export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall =
     evenSmall,
   };
   const isOther = !hasSameCreation(known, info) && !isRestored && !hasOldMessages && !hasResetCreation(known, later);
+  const hasDiverged = !isRestored && isRefilledQueue(known, info);
   return compareStates(
     { lastSeq: known.state.last_seq, record: known },
-    { isOther, lastSeq: state.last_seq, messages },
+    { isOther, hasDiverged, lastSeq: state.last_seq, messages },
   );
 }

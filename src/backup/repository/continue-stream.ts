@@ -12,6 +12,7 @@ import { slicesOf } from "../../repository/snapshots/segment-outline.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
 import { hasResetCreation, hasSameCreation, mayHaveResetCreation } from "../loss/creation-time.ts";
+import { isRefilledQueue } from "../loss/refilled-queue.ts";
 import { endingAt, readFromSequence } from "../reader/read-messages.ts";
 import { readCreationEvidence } from "./read-creation-evidence.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -163,7 +164,10 @@ function changedMessageText(backup: StreamRecord, info: StreamInfo, sequence: nu
 }
 
 /** Why the stream with this name cannot be the stored one; undefined if it can be. Pure. */
-export function otherStream(backup: StreamRecord, { created, state }: StreamInfo): string | undefined {
+export function otherStream(backup: StreamRecord, info: StreamInfo): string | undefined {
+  const { created, state } = info;
+  if (hasSameCreation(backup, info) && isRefilledQueue(backup, info))
+    return changedMessageText(backup, info, state.last_seq);
   // A backup may have read on after the state that it saw.
   const storedLastSequence = Math.max(backup.state.last_seq, backup.live.last);
   if (state.last_seq >= storedLastSequence) return undefined;

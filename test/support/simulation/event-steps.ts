@@ -24,9 +24,14 @@ function liveLedger({ ledgers }: Installation, key: string): StreamLedger | unde
   return ledger?.view && ledger;
 }
 
-/** Finished jobs that have reused the sequences of a rollback remove its evidence. */
+/**
+ * Finished jobs that have reused the sequences of a rollback remove its evidence. In a cluster, a lost disk rolls a queue
+ * with one replica back to sequence 0.
+ */
 export function noteFinishedJobs(installation: Installation, ledger: StreamLedger): void {
-  const isRolledBack = installation.has("rollback") || installation.has("disk-returns");
+  const hasLostOnlyReplica =
+    installation.parts.setup.topology === "cluster" && !ledger.spec.isReplicated && installation.has("lose-disk");
+  const isRolledBack = installation.has("rollback") || installation.has("disk-returns") || hasLostOnlyReplica;
   if (isQueue(ledger.spec) && isRolledBack && ledger.missing("lost").length > 0)
     installation.note("finished-after-rollback", streamKey(ledger.spec));
 }
