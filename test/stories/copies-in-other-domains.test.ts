@@ -4,6 +4,8 @@ import { it } from "node:test";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { runRelight } from "../support/relight-process.ts";
+import { addSourced, infoOf } from "../support/site/fill-site.ts";
+import { SiteStory } from "../support/site/site-story.ts";
 import { createStream, purgeStream } from "../support/stream-setup.ts";
 import { widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
@@ -45,5 +47,32 @@ it("KY-15, MG-38: neither an append nor a bucket's undo destroys what only anoth
   await edgeHas("VALUES", ["old"]);
   const [, snapshot = ""] = /\/VALUES"\s+in\s+snapshot\s+(\S+)/.exec(said) ?? assert.fail(said);
   const { stdout } = await runRelight(hub.path(""), ["export", snapshot, "VALUES", ...hub.repository]);
+  assert.match(stdout, /later|bGF0ZXI=/);
+});
+
+it("KY-15: a merge of all accounts saves the copy that has a key's only later value", widens, async () => {
+  const accounts = [
+    { name: "SHOP", exports: true },
+    { name: "AUDIT", importsFrom: ["SHOP"] },
+  ];
+  await using story = await SiteStory.start({ accounts });
+  const { site } = story;
+  const nc = await site.connect("SHOP");
+  const bucket = await RawBucket.create(nc, "conf", {});
+  await addSourced(site, "AUDIT/VALUES", ["SHOP/KV_conf"], { max_msgs_per_subject: 1 });
+  const awaitSequence = (sequence: number) =>
+    eventually(async () => assert.equal((await infoOf(site, "AUDIT/VALUES")).state.last_seq, sequence));
+  await bucket.put("key", "old");
+  await awaitSequence(1);
+  await story.backUp();
+  await bucket.put("key", "later");
+  await awaitSequence(2);
+  await purgeStream(nc, bucket.stream);
+
+  const merge = await story.restore(0, "SHOP/KV_conf", "--yes", "--if-exists", "merge");
+  await awaitSequence(3);
+  const said = merge.stdout + merge.stderr;
+  const [, snapshot = ""] = /\/VALUES"\s+in\s+snapshot\s+(\S+)/.exec(said) ?? assert.fail(said);
+  const { stdout } = await story.run(0, "export", snapshot, "AUDIT/VALUES", ...story.repository);
   assert.match(stdout, /later|bGF0ZXI=/);
 });

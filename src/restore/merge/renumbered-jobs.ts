@@ -7,6 +7,16 @@ import { formatConsumerNames } from "../plan/consumer-names.ts";
 import { jobsInFlight, type SequenceReuse, sequenceRange, skipsWork } from "../swap/late-acks.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
+const hint = (): string =>
+  `Retry when the workers have finished. If they are stopped, pass ${Flag.noAppend} to the restore or undo command to skip this check.`;
+
+/** The worst case, for a stream that is deleted before its merge is planned. */
+export const anySequenceReused: SequenceReuse = {
+  findReused: (sequences) => sequences,
+  unprocessed: ({ delivered }) => sequenceRange(1, delivered.stream_seq),
+  hint,
+};
+
 /** What the swap must protect from late acknowledgements. Undefined: nothing, or the operator accepts the risk. Pure. */
 export const guardedSequences = (planned: PlannedMerge): SequenceReuse | undefined =>
   planned.acceptsLateAcks ? undefined : sequenceReuse(planned);
@@ -35,8 +45,7 @@ function sequenceReuse({
       const renumbered = shifts.placeAll(sequenceRange(first, delivered.stream_seq));
       return restored.union(renumbered).union(isMoved ? merged.sequences : new SequenceRanges());
     },
-    hint: () =>
-      `Retry when the workers have finished. If they are stopped, pass ${Flag.noAppend} to the restore or undo command to skip this check.`,
+    hint,
   };
 }
 

@@ -5,6 +5,7 @@ import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
+import { anySequenceReused } from "../merge/renumbered-jobs.ts";
 import type { Elsewhere } from "../plan/external-copies.ts";
 import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import { saveAndDeleteCopy } from "../swap/save-and-delete.ts";
@@ -46,6 +47,7 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
         origins: copy.isMeant ? [] : linksOfCopy.map(({ origin }) => origin.stream),
         isOrigin: (source) => linksOfCopy.some((link) => originInHeaders(link.source) === originInHeaders(source)),
         open: async () => (await this.#open(copy)).api,
+        openSession: () => this.#open(copy),
       }),
     );
     const external = await readExternalCopies(candidates, run.options.signal);
@@ -88,13 +90,16 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
       const mustRenumber = isRenumbered && Boolean(info.config.mirror);
       if (!mustRenumber && (await run.judge(session, copy, info)) === "back") return;
       for (const next of copy.copies) await this.#takeAway(next.copy, mustRenumber, new Set([...path, copy]));
-      const { repository, tool, signal } = run.options;
+      const { repository, tool, signal, clock } = run.options;
       using lock = new StreamLock(run.options, session.api);
       await lock.take([copy.stream]);
       const job = { ...(await safetyInRepository(session, repository.target, tool)), session, lock };
       const isContinued = (await job.journal.unfinished(copy.stream)) !== undefined;
       const entry = { config: withoutAside(info.config), backups: copy.states.map((state) => run.sourceOf(state)) };
-      const { deleted } = await saveAndDeleteCopy({ signal }, job, { entry, live: info, isContinued });
+      const keepsSequences = Boolean(info.config.mirror) && !isRenumbered;
+      const acceptsLateAcks = run.choices.append === false;
+      const reuse = keepsSequences || acceptsLateAcks ? undefined : anySequenceReused;
+      const { deleted } = await saveAndDeleteCopy({ signal, clock }, job, { entry, live: info, isContinued, reuse });
       run.takenAway.set(copy, deleted[0] && placeFields(deleted[0].taken.saved.place).safetySnapshot);
     };
     // Concurrent steps may share a copy, so their attempts are serialized.

@@ -10,6 +10,7 @@ import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { systemClock } from "../../system/clock.ts";
+import type { Patience } from "../../system/until.ts";
 import type { StreamRestoreResult } from "../job/restore-result.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { jobsInProgress, sequenceRange, skipsWork } from "./late-acks.ts";
@@ -108,6 +109,31 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.equal((await replace()).status, "restored");
       await holdNewJob(scene);
       assert.match(refusalOf(await replace(impatient())), /nats consumer rm REPLACED worker$/);
+    });
+
+    it("MG-65: refuses to renumber a mirror and its origin while the mirror's worker holds a job", async (test) => {
+      test.mock.property(timings as { jobsEnd: Patience }, "jobsEnd", { withinMs: 0, everyMs: 0 });
+      const { api } = site.session;
+      const create = async (payloads: readonly string[]): Promise<void> => {
+        await site.create("ORIGIN");
+        await site.publish("ORIGIN.a", payloads);
+        await site.create("MIRROR", { mirror: { name: "ORIGIN" } });
+        await createConsumer(api.connection, "MIRROR", { durable_name: "worker" });
+        await site.holds("MIRROR", payloads);
+      };
+      await create(["old 1", "old 2"]);
+      await site.backUp();
+      for (const stream of ["MIRROR", "ORIGIN"]) await api.deleteStream(stream);
+      await create(["new"]);
+      const job = await fetchMessages(api.connection, "MIRROR", "worker", 1);
+      const merge = () => site.restore(["ORIGIN", "MIRROR"], { ifExists: "merge", repository: site.repository });
+
+      const [refused] = await merge();
+      assert.match(refusalOf(refused ?? assert.fail()), /--no-append/);
+      assert.deepEqual([await site.payloads("ORIGIN"), await site.payloads("MIRROR")], [["new"], ["new"]]);
+      await answer(api.connection, job);
+      await merge();
+      await site.holds("MIRROR", ["old 1", "old 2", "new"]);
     });
 
     it("MG-65: does not delay a merge if the restored message is finished, or the job postponed", widens, async () => {
