@@ -91,12 +91,15 @@ export class UndoStage implements AsyncDisposable {
     return run.said;
   }
 
-  /** Runs a command, and kills it once the server has got the first message for which `isLast` is true. */
-  async kill(isLast: (published: Published) => boolean, ...words: readonly string[]): Promise<void> {
+  /** Runs a command, and kills it once the server has got the first message for which `isLast` is true. With "before", the server does not get it. */
+  async kill(isLast: (published: Published) => boolean | "before", ...words: readonly string[]): Promise<void> {
     const home = await this.#home();
     const start = (port: number) =>
       startRelight(home, [...this.#withRepository(words), "--server", `nats://127.0.0.1:${port}`]);
-    const run = await runWatched(this.servers[0]?.port ?? 0, start, (one) => (isLast(one) ? "after" : undefined));
+    const run = await runWatched(this.servers[0]?.port ?? 0, start, (published) => {
+      const moment = isLast(published);
+      return moment === true ? "after" : moment || undefined;
+    });
     assert.ok(run.killedAt, run.stdout + run.stderr);
   }
 

@@ -20,6 +20,11 @@ export interface EndedStream {
   readonly done?: Pick<ExecutedRestore, "safety" | "safetySnapshot"> | undefined;
   /** The id of the safety snapshot that a merge has taken. */
   readonly mergeSnapshot?: string | undefined;
+  /**
+   * This run finishes an interrupted merge that has saved the stream into a directory, and may have rebuilt it. Neither the
+   * live stream nor the repository shows what the original had lost.
+   */
+  readonly isLossConcealed?: boolean | undefined;
   /** This run finishes an interrupted replacement, which has already saved the stream and may have deleted it. */
   readonly resumesReplacement?: boolean | undefined;
 }

@@ -41,7 +41,7 @@ export interface JudgedLoss {
 }
 
 /** All that the report of one stream is made from. */
-export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "done"> {
+export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "done" | "isLossConcealed"> {
   /** The stream as the job found it. */
   readonly before: StreamInfo | undefined;
   /** Newest first. */
@@ -390,8 +390,11 @@ function unchecked(facts: StreamFacts): Part[] {
   const { isChecked, plan, done, source } = facts;
   if (!isChecked) return [{ reason: "unchecked", command: suggested`relight status` }];
   // Each backup of a queue has other jobs, and only the chosen one was compared.
-  const isQueueAtTime = plan.merge && removesAcknowledged(plan.config) && source.state?.chosenAt !== undefined;
-  if (isQueueAtTime && source.canUndo && facts.losses.length === 0)
+  const isQueue = plan.merge && removesAcknowledged(plan.config);
+  const isAtTimeWithoutLoss = source.state?.chosenAt !== undefined && facts.losses.length === 0;
+  // The counters that would prove a purge after the last backup are gone.
+  const mayHidePurge = facts.isLossConcealed && !source.state?.isLatest;
+  if (isQueue && source.canUndo && (isAtTimeWithoutLoss || mayHidePurge))
     return [
       { reason: "unchecked", backup: backupTime(facts), command: suggested`relight snapshots ${facts.typedName}` },
     ];
@@ -411,7 +414,8 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     return [{ from: source.oldest ?? source.lastTime, until: facts.endedAt, messages: null, endsAtRestore: true }];
   const unknownWrites = keys?.to &&
     keys.unknownWrites && { from: keys.unknownWrites.since, until: keys.to, messages: null };
-  if (!hadLoss(facts, losses.length) && !facts.undoesRemoval) return unknownWrites ? [unknownWrites] : [];
+  const mayHaveLoss = hadLoss(facts, losses.length) || facts.undoesRemoval || facts.isLossConcealed;
+  if (!mayHaveLoss) return unknownWrites ? [unknownWrites] : [];
   const hasNone = keys ? !keys.to && !keys.unknownWrites : merge?.inNoBackup === 0;
   const counted = merge?.inNoBackup ?? null;
   if (losses.length === 0) {

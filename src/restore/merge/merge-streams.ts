@@ -32,7 +32,7 @@ import { mergeStream } from "./merge-stream.ts";
 import { endsLoss, lacksOnlyExpired, type MergeEnd, mergedStream } from "./merged-stream.ts";
 import { mergeTask, needsOnlyRelease, type PlannedMerges } from "./plan-stream-merges.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
-import { awaySince } from "./planned-merge.ts";
+import { awaySince, isLossConcealed } from "./planned-merge.ts";
 import type { RelatedMerges } from "./related-merges.ts";
 
 /** How many streams are merged in parallel. */
@@ -151,6 +151,7 @@ export class StreamMerges implements Work {
           plan,
           sources: backups,
           returned: 0,
+          isLossConcealed: isLossConcealed(planned),
           absent: await countMerged(this.#job, planned),
         });
       // The earlier run may have been interrupted between opening the stream and ending its journal entry.
@@ -367,7 +368,8 @@ export class StreamMerges implements Work {
     const merged = mergedStream(planned, { ...done, appended: receipts?.appended }, this.#swapJob.journal, choices);
     const absent = await countMerged(this.#job, planned);
     const ended = { plan: planned.prepared.plan, sources: planned.backups, returned: merged.returned, absent };
-    await this.#job.conclude({ ...ended, mergeSnapshot: done.safetySnapshot }, merged);
+    const evidence = { mergeSnapshot: done.safetySnapshot, isLossConcealed: isLossConcealed(planned) };
+    await this.#job.conclude({ ...ended, ...evidence }, merged);
     if (!receipts) return [];
     // Without a repository, the next merge searches the stream for the appended messages. That fails in a queue.
     const canSearchStream = !options.repository && !options.recordIn && retention === "limits";

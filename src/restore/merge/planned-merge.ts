@@ -2,6 +2,7 @@ import { holderOf } from "../../jetstream/name-holder.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 import type { BegunSwap, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
@@ -49,6 +50,10 @@ export interface PlannedMerge extends BegunSwap {
 /** When a killed merge began that has left the stream blocked or missing; RFC 3339. Pure. */
 export const awaySince = ({ unfinished, live }: PlannedMerge): string | undefined =>
   !live || holderOf(live.info).stage ? unfinished?.since : undefined;
+
+/** See `EndedStream.isLossConcealed`. Pure. */
+export const isLossConcealed = ({ unfinished }: PlannedMerge): boolean =>
+  unfinished?.saved.some((source) => !(source instanceof RepositorySource)) ?? false;
 
 /**
  * Whether the merged stream has to be compared with its inputs. A single backup that is restored whole under a free name is

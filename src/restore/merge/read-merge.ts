@@ -87,7 +87,8 @@ export async function readMerge(
     config,
     steps,
     isPublished,
-    canCountUnsaved: !isPartlyRestored && !isToChosenTime && !options.missed,
+    // A saved stream extends the older side past the loss, so the sequences that no backup has look accounted for.
+    canCountUnsaved: !isPartlyRestored && !isToChosenTime && !options.missed && !sides.hasSaved,
     isPartlyRestored,
     hasReceipts: appends?.receipts !== undefined,
     // In a cluster that is being upgraded, the stream's leader may already omit consumer states from its snapshots.

@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import type { Published } from "../support/kills/run-watched.ts";
+import { createConsumer, purgeStream } from "../support/stream-setup.ts";
+import { widens } from "../support/tested-versions.ts";
+import { UndoStage } from "../support/undo-stage.ts";
+
+describe("the resumed undo of a queue whose safety backup is a directory", () => {
+  let stage: UndoStage;
+  before(async () => {
+    stage = await UndoStage.start({ version: "2.15" });
+  });
+  after(() => stage[Symbol.asyncDispose]());
+
+  /** Purges five backed-up jobs and three others. Returns the output of the run after the kill. */
+  async function resume(name: string, isLast: (published: Published) => boolean | "before"): Promise<string> {
+    await stage.create(name, { retention: "workqueue" });
+    await createConsumer(stage.nc, name, { durable_name: "worker" });
+    const backedUp = await stage.publish(`${name}.a`, "old", 5);
+    await stage.expect(0, "backup", name);
+    await stage.publish(`${name}.a`, "unsaved", 3);
+    await purgeStream(stage.nc, name);
+    const undo = ["undo", name, "--yes", "--no-append", "--safety-dir", stage.path("safety")];
+    await stage.kill(isLast, ...undo);
+    const output = await stage.expect(0, ...undo);
+    assert.deepEqual(await stage.texts(name), backedUp);
+    return output.replaceAll(/\s+/g, " ");
+  }
+
+  it("reports the jobs after the backup as unknown, once the queue is rebuilt", async () => {
+    let isDeleted = false;
+    const output = await resume("REBUILT", ({ subject, text }) => {
+      isDeleted ||= subject === "$JS.API.STREAM.DELETE.REBUILT";
+      return isDeleted && subject === "$JS.API.STREAM.UPDATE.REBUILT" && text.includes('"subjects":["REBUILT.>"');
+    });
+    assert.match(output, /REBUILT: messages written between the backup and the loss, if any, cannot be restored/);
+  });
+
+  it("does not count them from the saved queue", widens, async () => {
+    const output = await resume("SAVED", ({ subject }) => subject === "$JS.API.STREAM.DELETE.SAVED" && "before");
+    assert.match(output, /SAVED: messages written between the backup and the loss, if any, cannot be restored/);
+  });
+});
