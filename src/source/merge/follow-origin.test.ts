@@ -24,6 +24,11 @@ describe("MG-17: a mirror whose origin was renumbered", () => {
     assert.equal(await follow("1:21 2:22 3:23 4:14 5:15 6:21 7:22", merged), "4:14 5:15 6:21 7:22 8:23");
   });
 
+  it("loses the second copy if the origin and an earlier history both have the message", async () => {
+    const earlier = [backup, parseHistory(20, "6:21 7:22")];
+    assert.equal(await follow("1:21 2:22 6:21 7:22", merged, { earlier }), "6:21 7:22");
+  });
+
   it("keeps the messages that the origin no longer has", async () => {
     assert.equal(await follow("1:21 2:22 3:23", "8:23"), "6:21 7:22 8:23");
     assert.equal(await follow("1:21 2:22 3:23", "9:24"), "6:21 7:22 8:23");

@@ -116,6 +116,16 @@ describe("merged histories", () => {
     );
   });
 
+  it("MG-11: take neither copy of a message that a mirror has twice", async () => {
+    const live = parseHistory(0, "11:21 12:22");
+    const mirror = { stream: "M", lastSequence: 8, open: async () => parseHistory(0, "3:3 4:21 5:22 7:21 8:22") };
+    const { history } = await extendByMirrors(parseHistory(0, "1:1 2:2"), live, [mirror], { staysWithin: true });
+    assert.deepEqual(
+      (await messagesIn(history)).map(({ id }) => id),
+      [1, 2, 3],
+    );
+  });
+
   it("MG-03, MG-04: have each message once and in its order, whatever happened between the backups", async () => {
     const property = fc.property(steps, fc.boolean(), async (all, keepOrder) => {
       let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
