@@ -5,7 +5,7 @@ import { createConsumer, purgeStream } from "../support/stream-setup.ts";
 import { widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
-describe("the resumed undo of a queue whose safety backup is a directory", () => {
+describe("the resumed merge of a queue whose backups are directories", () => {
   let stage: UndoStage;
   before(async () => {
     stage = await UndoStage.start({ version: "2.15" });
@@ -17,12 +17,12 @@ describe("the resumed undo of a queue whose safety backup is a directory", () =>
     await stage.create(name, { retention: "workqueue" });
     await createConsumer(stage.nc, name, { durable_name: "worker" });
     const backedUp = await stage.publish(`${name}.a`, "old", 5);
-    await stage.expect(0, "backup", name);
+    await stage.expect(0, "stream", "backup", name, stage.path(name));
     await stage.publish(`${name}.a`, "unsaved", 3);
     await purgeStream(stage.nc, name);
-    const undo = ["undo", name, "--yes", "--no-append", "--safety-dir", stage.path("safety")];
-    await stage.kill(isLast, ...undo);
-    const output = await stage.expect(0, ...undo);
+    const merge = ["stream", "restore", stage.path(name), "--if-exists", "merge", "--yes", "--no-append"];
+    await stage.kill(isLast, ...merge);
+    const output = await stage.expect(0, ...merge);
     assert.deepEqual(await stage.texts(name), backedUp);
     return output.replaceAll(/\s+/g, " ");
   }

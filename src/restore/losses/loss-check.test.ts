@@ -385,6 +385,20 @@ describe("a loss", () => {
   });
 });
 
+it("does not rule out a purge of a queue whose counters an interrupted merge has rewritten", async () => {
+  const scene = new MergeScene({ retention: "workqueue" });
+  scene.publish(5);
+  const early = await scene.backUp();
+  scene.publish(5);
+  await scene.backUp();
+  const summarize = async (isLossConcealed: boolean) => {
+    const { reasons, report } = await review(scene, scene.source(early), { isLossConcealed });
+    return [reasons, report?.inNoBackup.map(({ messages }) => messages)];
+  };
+  assert.deepEqual(await summarize(false), [[], []]);
+  assert.deepEqual(await summarize(true), [["unchecked"], [null]]);
+});
+
 describe("the check after a restore from a directory", () => {
   it("gives no start time for the data loss if the backup never had a message", async () => {
     const scene = new MergeScene();
