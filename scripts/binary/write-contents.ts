@@ -3,7 +3,7 @@ import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { bundleClients, bundlePage, bundleProgram, type Inputs } from "../package/bundle-program.ts";
-import { cloudClients } from "../package/client-files.ts";
+import { largePackages } from "../package/client-files.ts";
 import { root } from "../project-root.ts";
 
 /** The script that the one file starts. */
@@ -12,7 +12,7 @@ export const entryName = "relight.cjs";
 /** Writes what goes into the one file, under the paths of the npm package. Returns what the bundles were made of. */
 export async function writeContents(directory: string): Promise<Inputs> {
   const dist = join(directory, "dist");
-  const inputs = await Promise.all([bundleProgram(dist), bundlePage(dist), bundleClients(dist, cloudClients)]);
+  const inputs = await Promise.all([bundleProgram(dist), bundlePage(dist), bundleClients(dist, largePackages)]);
   for (const file of globSync("program/*-worker.cjs", { cwd: dist })) await rm(join(dist, file));
   await build({
     absWorkingDir: root,

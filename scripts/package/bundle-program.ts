@@ -7,7 +7,7 @@ import { basename, dirname, join } from "node:path";
 import { type BuildOptions, build, type Metafile } from "esbuild";
 import { root } from "../project-root.ts";
 import { bundledLicenses } from "./bundled-licenses.ts";
-import { clientFile, clientsDirectory, cloudClients } from "./client-files.ts";
+import { clientFile, clientsDirectory, largePackages } from "./client-files.ts";
 import { sourceCommit } from "./source-commit.ts";
 
 const workers = [
@@ -83,7 +83,7 @@ export async function bundleProgram(dist: string): Promise<Inputs> {
   const inputs = await bundleScript(
     join(root, "src", "cli", "main.ts"),
     join(outdir, "relight.js"),
-    { external: cloudClients, define: { RELIGHT_COMMIT: JSON.stringify(sourceCommit()) ?? "undefined" } },
+    { external: largePackages, define: { RELIGHT_COMMIT: JSON.stringify(sourceCommit()) ?? "undefined" } },
     `function bundledWorker(name) {\n${cases.join("")}}\n`,
   );
   return [...inputs, ...inputsOf(metafile)];

@@ -12,7 +12,7 @@ import { StoryServer } from "../../test/support/story-server.ts";
 import { isLong } from "../../test/support/tested-versions.ts";
 import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
 import { root } from "../project-root.ts";
-import { cloudClients } from "./client-files.ts";
+import { largePackages } from "./client-files.ts";
 
 const run = promisify(execFile);
 const archive = join(root, "src", "formats", "testdata", "2.15.1", "MIXED.s2");
@@ -176,7 +176,7 @@ describe("the bundles of the installed package", () => {
     const blocks = files.reduce((sum, file) => sum + Math.ceil(statSync(join(modules, file)).size / 4096), 0);
     assert.ok(blocks * 4096 < 30e6, `${blocks * 4096} bytes`);
     const licenses = readFileSync(join(modules, "relight", "dist", "LICENSES.txt"), "utf8");
-    for (const name of [...cloudClients, "age-encryption", "commander"]) {
+    for (const name of [...largePackages, "age-encryption", "commander"]) {
       assert.ok(!files.includes(name) && licenses.includes(`\n${name} `), name);
     }
   });

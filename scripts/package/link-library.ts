@@ -3,11 +3,11 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
-import { clientFile, clientsDirectory, cloudClients } from "./client-files.ts";
+import { clientFile, clientsDirectory, largePackages } from "./client-files.ts";
 import { reachedDeclarations } from "./reached-declarations.ts";
 
 /** The modules that the library gets from bundles. The command line has the last three inside its own bundle. */
-export const bundledForLibrary = [...cloudClients, "@smithy/core/config", "age-encryption", "@scure/base"];
+export const bundledForLibrary = [...largePackages, "@smithy/core/config", "age-encryption", "@scure/base"];
 
 export interface PackageFile {
   readonly exports: Readonly<Record<string, string | { readonly types?: string }>>;

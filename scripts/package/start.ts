@@ -1,11 +1,11 @@
 // dist/program/main.js, which bin/relight.js imports.
 import { createRequire } from "node:module";
 import { launch } from "../../src/cli/launch.ts";
-import { clientFile, clientsDirectory, cloudClients } from "./client-files.ts";
+import { clientFile, clientsDirectory, largePackages } from "./client-files.ts";
 
 const require = createRequire(import.meta.url);
 const requireOwn = (name: string): unknown =>
-  require(cloudClients.includes(name) ? `../${clientsDirectory}/${clientFile(name)}` : name);
+  require(largePackages.includes(name) ? `../${clientsDirectory}/${clientFile(name)}` : name);
 
 let program: ReturnType<typeof launch> | undefined;
 

@@ -68,19 +68,20 @@ export class LocalCluster implements AsyncDisposable {
   /** The route ports of all nodes, including those that were discarded. */
   readonly #routePorts = new Map<string, number>();
 
-  private constructor(name: string, binary: string, options: LocalClusterOptions) {
+  private constructor(name: string, binary: string, options: LocalClusterOptions, certificate?: Certificate) {
     this.name = name;
     this.#binary = binary;
     this.#options = options;
-    this.#certificate = options.secret ? loopbackCertificate() : undefined;
+    this.#certificate = certificate;
   }
 
   /** Throws SERVER_NOT_FOUND, and SERVER_START_FAILED with the reason or the log of the node that failed. */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
     const { size = 3, name = "relight", binary, version, onStep, signal } = options;
     const path = binary ?? (await findServer({ version, onStep, signal })).path;
+    const certificate = options.secret ? await loopbackCertificate() : undefined;
     for (let attempt = 1; ; attempt++) {
-      const cluster = new LocalCluster(name, path, options);
+      const cluster = new LocalCluster(name, path, options, certificate);
       try {
         await cluster.#startNodes(size);
         await cluster.#waitUntilReady(undefined, { canRestart: attempt < attempts });
