@@ -32,6 +32,9 @@ export interface NotedState {
   readonly withRemoved?: true | undefined;
 }
 
+/** What a swap changes. The finished stream no longer shows that to a run that has only the record left to write. */
+export type MergeEffect = Pick<RestoreRecord, "returned" | "renumbered">;
+
 /** A merge that has begun. Its stream may be blocked or deleted until it ends. */
 export interface MergeNote {
   readonly account: string;
@@ -46,6 +49,8 @@ export interface MergeNote {
   readonly keepOrder?: boolean | undefined;
   /** The consumers that the merge resets to earlier positions. */
   readonly moved?: ConsumerMoves | undefined;
+  /** The notes of 1.4.0 and earlier lack it. */
+  readonly effect?: MergeEffect | undefined;
   /** The backups to merge, oldest first. */
   readonly backups: readonly NotedState[];
   /** The safety backups of the live stream, taken before each deletion, oldest first. */

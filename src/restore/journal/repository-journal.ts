@@ -164,7 +164,7 @@ export class RepositoryJournal implements SwapJournal {
   }
 
   /** `since` is empty if the note needs a new one. */
-  #noteOf({ config, consumers, keepOrder, moved, backups }: BegunSwap): MergeNote {
+  #noteOf({ config, consumers, keepOrder, moved, effect, backups }: BegunSwap): MergeNote {
     const before = this.#notes.get(config.name);
     const isAfterRestore = (before?.since ?? "") > (this.#restores.get(config.name)?.at ?? "");
     return {
@@ -175,6 +175,7 @@ export class RepositoryJournal implements SwapJournal {
       consumers: consumers ?? before?.consumers,
       keepOrder: keepOrder ?? before?.keepOrder,
       moved,
+      effect,
       backups: backups.flatMap((source) => (source instanceof RepositorySource ? [noteOfState(source.state)] : [])),
       saved: before?.saved ?? [],
       complete: before?.complete,

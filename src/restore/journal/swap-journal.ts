@@ -1,5 +1,6 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
+import type { MergeEffect } from "../../repository/restores/merge-notes.ts";
 import type { RestoredState } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { RestoredInstead } from "./pending/pending-restore.ts";
@@ -15,6 +16,8 @@ export interface BegunSwap {
   readonly keepOrder?: boolean | undefined;
   /** The deleted stream no longer shows which consumers were to be put back. Only a repository keeps it. */
   readonly moved?: ConsumerMoves | undefined;
+  /** For the record of the merge. Only a repository keeps it. */
+  readonly effect?: MergeEffect | undefined;
   readonly backups: readonly BackupSource[];
   /** Set for a replacement: what the stream gets instead of its messages. */
   readonly instead?: RestoredInstead | undefined;

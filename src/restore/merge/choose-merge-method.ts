@@ -98,8 +98,8 @@ export function chooseMergeMethod(
 
 function switchToAppend(swap: PlannedMerge, append: PlannedAppend, plan: RestorePlan): PlannedMerge {
   const changesStream = plan.action === "merge";
-  // `work` and `renumbering` describe the swap, which is dropped.
-  return { ...withPlan(swap, plan), work: "none", renumbering: undefined, append: changesStream ? append : undefined };
+  const withoutSwap = { work: "none", renumbering: undefined, effect: { returned: swap.effect.returned } } as const;
+  return { ...withPlan(swap, plan), ...withoutSwap, append: changesStream ? append : undefined };
 }
 
 function swapPlanWithAdvice(swap: PlannedMerge, choices: Choices, mayAppend: boolean): RestorePlan {

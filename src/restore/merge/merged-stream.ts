@@ -40,7 +40,7 @@ export async function lacksOnlyExpired(
 
 /** What a merge did, for the repository. */
 export function mergedStream(
-  { backups, merge, prepared, renumbering, append, reset, moved }: PlannedMerge,
+  { backups, prepared, effect, append, reset, moved }: PlannedMerge,
   done: MergeEnd,
   journal: Pick<SwapJournal, "savedTimes">,
   { cut, bucket, missed, removals, consumer }: Choices,
@@ -57,7 +57,7 @@ export function mergedStream(
     stream,
     // Without work, it records an append that was killed at its end. Like an append, a reset changes no earlier message.
     action: append || reset || ((done.appended || missed || inPlace) && isIdle) ? "append" : "merge",
-    returned: (append?.sequences ?? merge.returning).count,
+    ...(append ? { returned: append.sequences.count } : effect),
     appended: done.appended,
     source: backups[0] && !isOfConsumers ? sourceText(backups[0], stream) : undefined,
     movedConsumers: moved?.moves.map(({ name }) => name) ?? inPlace,
@@ -69,6 +69,5 @@ export function mergedStream(
     saved: journal.savedTimes(stream).slice(0, -1),
     safety: done.safetySnapshot,
     after: restoredState(done.info),
-    ...(renumbering && { renumbered: { ...renumbering, since: String(renumbering.since) } }),
   };
 }

@@ -5,6 +5,7 @@ import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import type { MergeEffect } from "../../repository/restores/merge-notes.ts";
 import { applyMerge, followsLiveMessages, type Merge, type Merged } from "../../source/merge/merge-histories.ts";
 import { repositoryStates } from "../../source/repository-source.ts";
 import { retry } from "../../system/until.ts";
@@ -171,6 +172,14 @@ function checkedInputs({ facts, additions }: Draft, { cut }: RestoreOptions): Me
   return { backups: inputs, planned: live, config, claims, select, skewMs, ignoresTimes, secondCopies };
 }
 
+/** If a killed run has left the stream complete, its plan describes the merge. */
+function effectOf({ facts, order, additions }: Draft): MergeEffect {
+  const { renumbering } = facts.steps;
+  const returned = additions.returning.count;
+  if (returned === 0 && order.unfinished?.effect) return order.unfinished.effect;
+  return { returned, ...(renumbering && { renumbered: { ...renumbering, since: String(renumbering.since) } }) };
+}
+
 function toPlannedMerge(draft: Draft, prepared: PreparedRestore, check: MergeCheck): PlannedMerge {
   const { facts, order, additions } = draft;
   const consumerNeedsNoMove = facts.moved?.way === "none";
@@ -181,6 +190,7 @@ function toPlannedMerge(draft: Draft, prepared: PreparedRestore, check: MergeChe
     consumers: prepared.plan.expected.consumers,
     keepOrder: additions.keepOrder,
     moved: consumerNeedsNoMove ? undefined : findConsumerMoves(facts),
+    effect: effectOf(draft),
     reset: findConsumerReset(draft),
     notes: facts.notes,
     backups: facts.backups,

@@ -1,5 +1,6 @@
 import { holderOf } from "../../jetstream/name-holder.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
+import type { MergeEffect } from "../../repository/restores/merge-notes.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
@@ -16,6 +17,7 @@ import type { MergeCheck } from "./merge-check.ts";
 export interface PlannedMerge extends BegunSwap {
   /** Its plan is the one that people see. */
   readonly prepared: PreparedRestore;
+  readonly effect: MergeEffect;
   readonly work: MergeDecision["work"];
   /** Set if the lost messages are published at the end of the live stream, in place of a swap. */
   readonly append?: PlannedAppend | undefined;

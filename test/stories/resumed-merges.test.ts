@@ -5,14 +5,34 @@ import { createConsumer, purgeStream } from "../support/stream-setup.ts";
 import { widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
-describe("the resumed merge of a queue whose backups are directories", () => {
+describe("a resumed merge", () => {
   let stage: UndoStage;
   before(async () => {
     stage = await UndoStage.start({ version: "2.15" });
   });
   after(() => stage[Symbol.asyncDispose]());
 
-  /** Purges five backed-up jobs and three others. Returns the output of the run after the kill. */
+  /** Matches the request that opens the rebuilt stream. */
+  function opening(name: string): (published: Published) => boolean {
+    let isDeleted = false;
+    return ({ subject, text }) => {
+      isDeleted ||= subject === `$JS.API.STREAM.DELETE.${name}`;
+      return isDeleted && subject === `$JS.API.STREAM.UPDATE.${name}` && text.includes(`"subjects":["${name}.>"`);
+    };
+  }
+
+  it("records what the killed run has restored, which explains its consumers' positions", async () => {
+    await stage.create("ORDERS");
+    await createConsumer(stage.nc, "ORDERS", { durable_name: "worker" });
+    await stage.publish("ORDERS.a", "old", 5);
+    await stage.expect(0, "backup", "ORDERS");
+    await purgeStream(stage.nc, "ORDERS");
+    await stage.kill(opening("ORDERS"), "undo", "ORDERS", "--yes");
+    assert.doesNotMatch(await stage.expect(0, "undo", "ORDERS", "--yes"), /rolled back/);
+    assert.match(await stage.expect(0, "log"), /5 messages merged/);
+  });
+
+  /** Purges five jobs that a directory has, and three others. Returns the output of the run after the kill. */
   async function resume(name: string, isLast: (published: Published) => boolean | "before"): Promise<string> {
     await stage.create(name, { retention: "workqueue" });
     await createConsumer(stage.nc, name, { durable_name: "worker" });
@@ -27,12 +47,8 @@ describe("the resumed merge of a queue whose backups are directories", () => {
     return output.replaceAll(/\s+/g, " ");
   }
 
-  it("reports the jobs after the backup as unknown, once the queue is rebuilt", async () => {
-    let isDeleted = false;
-    const output = await resume("REBUILT", ({ subject, text }) => {
-      isDeleted ||= subject === "$JS.API.STREAM.DELETE.REBUILT";
-      return isDeleted && subject === "$JS.API.STREAM.UPDATE.REBUILT" && text.includes('"subjects":["REBUILT.>"');
-    });
+  it("reports the jobs after a queue's backup as unknown, once the queue is rebuilt", async () => {
+    const output = await resume("REBUILT", opening("REBUILT"));
     assert.match(output, /REBUILT: messages written between the backup and the loss, if any, cannot be restored/);
   });
 
