@@ -8,6 +8,7 @@ import type { ComparedBackup, RestoredPart } from "../../repository/restores/res
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, repositorySources, repositoryStates } from "../../source/repository-source.ts";
+import type { StreamState } from "../../source/stream-state.ts";
 import { isBackupDamaged } from "../choose/is-backup-damaged.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
@@ -63,7 +64,7 @@ export class LossComparer {
     const splitsRevisions = Boolean(this.#left?.revisions) && losses.filter(({ isRead }) => isRead).length > 1;
     return await Array.fromAsync(losses, async (loss): Promise<ComparedLoss> => {
       const isAfterChosenEnd = givenUpBackupTimes.includes(loss.backup) || (loss.isRead && filterHasEnd);
-      const isCounted = loss.isRead && this.#left !== undefined && !hasSkippedJobs;
+      const isCounted = loss.isRead && this.#hasReadAllStates(loss) && this.#left !== undefined && !hasSkippedJobs;
       const verdict = classifyLoss({ isCounted, leftCount, isAfterChosenEnd, isPart });
       if (verdict === "incomplete" && splitsRevisions)
         return { ...loss, verdict: "compare", missing: await this.#countRevisions(loss) };
@@ -210,6 +211,14 @@ export class LossComparer {
     const isConsumerUndo = plan.merge?.moved?.isAlone === true || this.#job.choices.missed !== undefined;
     const hasUsedSources = Boolean(done ?? plan.merge ?? plan.keys) && !isConsumerUndo;
     return hasUsedSources && sources.some((source) => coversBackupOf(loss, source));
+  }
+
+  /** Each followed state of a loss can have messages that the others lack. */
+  #hasReadAllStates({ states }: Loss): boolean {
+    const read = repositoryStates(this.#ended.sources);
+    const isRead = ({ entry }: StreamState): boolean =>
+      read.some((state) => isDeepStrictEqual(state.entry.record, entry.record));
+    return states.length === 1 || states.every(isRead);
   }
 
   /** Whether the restore has left out anything other than the messages after a chosen end. */

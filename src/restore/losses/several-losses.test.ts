@@ -50,6 +50,36 @@ describe("RP-85: a rollback whose sequences were reused", () => {
   });
 });
 
+describe("RP-85: a purge that follows an undo before any backup has seen its result", () => {
+  it("is reported as open by a merge of only the last backup", async () => {
+    const scene = new MergeScene();
+    const first = scene.publish(10);
+    await scene.backUp();
+    scene.stream.purge();
+    const second = scene.publish(5);
+    await scene.backUp();
+    // The backup that follows the undo fails.
+    const onEvent = (): void => {
+      if (scene.server.streams.get(scene.name)?.messages.length === 15) scene.deniedWrites = /^snapshots/;
+    };
+    await scene.undo({}, { onEvent });
+    scene.deniedWrites = undefined;
+    const last = await scene.lastBackup();
+    scene.stream.purge();
+    await scene.backUp();
+    const { lossReport } = await scene.undo({}, { sources: [scene.source(last, { chosenAt: last.takenAt })] });
+    assert.deepEqual(
+      lossReport?.onlyInBackup.map(({ count, isOpen }) => [count, isOpen]),
+      [[10, true]],
+    );
+    assert.deepEqual(scene.stream.texts, second);
+    await scene.backUp();
+    assert.notDeepEqual(await scene.openLosses(), []);
+    await scene.undo();
+    assert.deepEqual(scene.stream.texts, [...first, ...second]);
+  });
+});
+
 /** Removes the jobs up to a sequence. A purge moves the consumer without deliveries, which proves it. */
 function removeJobs({ stream }: MergeScene, upTo: number, { deliveries }: { readonly deliveries: number }): void {
   const earlierDeliveries = stream.consumers.get("worker")?.delivered.consumer_seq ?? 0;

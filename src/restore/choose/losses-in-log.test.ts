@@ -7,6 +7,7 @@ import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { runRelight } from "../../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream, deleteMessage, purgeStream } from "../../../test/support/stream-setup.ts";
+import { widens } from "../../../test/support/tested-versions.ts";
 import { marginMs } from "../../repository/log/change.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
 import { Accidents } from "./find-accidents.ts";
@@ -30,7 +31,7 @@ describe("a loss that ends no chain", () => {
   // One of the first ten messages is so large a share that the next snapshot reports it.
   const cases = { before: [3, 50, 70], after: [30, 50, 70], "reported by": [3, 50, 70] };
   for (const [when, deleted] of Object.entries(cases)) {
-    it(`is undone with the followed messages, ${when} the next snapshot`, async () => {
+    it(`is undone with the followed messages, ${when} the next snapshot`, widens, async () => {
       await using story = await RepositoryStory.start("2.15", { encrypted: false });
       const { nc, session } = story.server;
       await createStream(nc, { name: "S", subjects: ["S.>"] });
@@ -57,7 +58,30 @@ describe("a loss that ends no chain", () => {
     });
   }
 
-  it("is not seen in acknowledgements, limits or new values", async () => {
+  it("is reported as open by a merge of only its last followed state", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { repository, server } = story;
+    await createStream(server.nc, { name: "S", subjects: ["S.>"] });
+    await story.publish("S", 10);
+    await using following = await Following.start(repository, server.session);
+    for (const deleted of [[3, 50], [150]]) {
+      await story.publish("S", 100);
+      await following.caughtUp("S");
+      for (const sequence of deleted) await deleteMessage(server.nc, "S", sequence, false);
+      await following.caughtUp("S");
+    }
+    await absorb(story, following);
+    await following.stop();
+    const accidents = await Accidents.open(repository, server.session);
+    const [loss] = await accidents.of((await stateOf(repository, "S")).entry);
+    assert.ok(loss && loss.states.length > 1);
+    const merged = await relight(story, "undo", "S", "--at", loss.backup, "--yes");
+    assert.match(merged, /still in a backup\):\s+S: 3 messages/);
+    await relight(story, "undo", "S", "--yes");
+    assert.equal(await countOf(story, "S"), 210);
+  });
+
+  it("is not seen in acknowledgements, limits or new values", widens, async () => {
     await using story = await RepositoryStory.start("2.15");
     const { repository, server } = story;
     const { nc, session } = server;
