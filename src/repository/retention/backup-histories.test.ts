@@ -64,6 +64,13 @@ describe("RT-23: retention counts backups", () => {
     assert.deepEqual(await agesAfter(catalogue, 2), [8, 5]);
   });
 
+  it("does not count what a restore's snapshot repeats, once the first snapshot of that backup is gone", async () => {
+    const catalogue = withBackups([9, 8]);
+    catalogue.addSnapshot(6, { streams: [entryOf("ORDERS", 7), entryOf("JOBS", 6, { isSafety: true })] });
+    catalogue.addSnapshot(5, { streams: [entryOf("ORDERS", 5), entryOf("JOBS", 5)] });
+    assert.deepEqual(await agesAfter(catalogue, 3), [9, 8, 5]);
+  });
+
   it("counts a run on a site without streams, and one whose only backup has expired", async () => {
     const catalogue = withBackups([9], [8]);
     catalogue.addSnapshot(7, { streams: [] });

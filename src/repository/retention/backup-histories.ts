@@ -73,16 +73,15 @@ export class BackupHistories {
     for (const name of expired) addPosition(this.#streams.get(name).expired, position);
     let hasBackup = expired.some((entry) => !isRepeat(entry, snapshot));
     let repeatsOnlyLastBackups = true;
+    // If these counted, a few attempts at a restore would push out the backups that the next attempt needs.
+    const isOfRestore = snapshot.afterRestore || streams.some((entry) => entry.isSafety && !isRepeat(entry, snapshot));
     for (const entry of streams) {
       const history = this.#streams.get(entry);
       const lastTakenAt = history.last?.entry.takenAt ?? "";
       repeatsOnlyLastBackups &&= entry.takenAt === lastTakenAt;
       // A repeat stands for the backup if no earlier snapshot has it: that one is gone, or its run was killed.
-      const isRepeated = isRepeat(entry, snapshot);
-      const isKnown = isRepeated && entry.takenAt <= lastTakenAt;
-      // If these counted, a few attempts at a restore would push out the backups that the next attempt needs.
-      const isOfRestore = entry.isSafety || (snapshot.afterRestore && !isRepeated);
-      if (isKnown || isOfRestore) addPosition(history.uncounted, position);
+      const isKnown = isRepeat(entry, snapshot) && entry.takenAt <= lastTakenAt;
+      if (isKnown || isOfRestore || entry.isSafety) addPosition(history.uncounted, position);
       else hasBackup = true;
       addPosition(history.stored, position);
       if (entry.takenAt <= (history.firstTakenAt ?? entry.takenAt)) history.firstTakenAt = entry.takenAt;
