@@ -73,7 +73,8 @@ describe("the runbook, for a site that nsc has made", () => {
       await writeFile(join(home, "gate.json"), JSON.stringify({ url: site.url, creds: site.credsFile("GATE") }));
       const withGate = (block: string): string => `${block.trim()} --account-context ./gate.json`;
       const [copyKeys = "", drill = ""] = runbookBlocks("Before it happens");
-      const [push = "", backup = ""] = runbookBlocks("6.");
+      const [push = "", moveAndBackUp = ""] = runbookBlocks("6.");
+      const backup = moveAndBackUp.slice(moveAndBackUp.indexOf("relight backup"));
       const [plan = ""] = runbookBlocks("4.");
       const [restore = ""] = runbookBlocks("5.");
       const init = await pasteIntoShell(home, "relight init -r repository --password-file password.txt", {});
@@ -118,7 +119,7 @@ describe("the runbook, for a site that nsc has made", () => {
       await site.push("--account LAPSED");
       assert.match(await paste(reader, 0, withGate(restore)), /Restored 2 streams.*no difference/s);
       await site.connect("fired");
-      await paste(reader, 0, push, withGate(backup));
+      await paste(reader, 0, push, withGate(moveAndBackUp));
 
       for (const user of ["fired", "TENANT"]) await assert.rejects(site.connect(user), /Authorization Violation/);
       for (const name of ["SHOP", "LAPSED", "GATE", "FULL"]) {

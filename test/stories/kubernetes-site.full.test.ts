@@ -90,9 +90,8 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
         const alarm = lines.findLast((line) => line.includes("relight cluster apply") && !seen.has(line));
         return alarm ?? assert.fail(namespace.logs);
       }, 500);
-      const pasted = (await namespace.pod("relight-1")).exec(
-        commandsIn(hint).find((command) => command.startsWith("relight cluster apply")) ?? "false",
-      );
+      const apply = commandsIn(hint).find((command) => command.startsWith("relight cluster apply")) ?? "false";
+      const pasted = (await namespace.pod("relight-1")).exec(`${apply} --yes`);
       assert.equal(await pasted.ended, 0, `${hint}\n${pasted.output}`);
       const counts = await Promise.all(onN2.map(async (path) => (await infoOf(site, path)).state.messages));
       assert.deepEqual(counts, [25 + 5 * round, 20, 20]);

@@ -3,10 +3,13 @@
 import assert from "node:assert/strict";
 import { SequenceRanges } from "../../src/formats/sequence-ranges.ts";
 import { restoreStream } from "../../src/jetstream/restore.ts";
+import { dayOf } from "../../src/repository/daily/daily-record.ts";
+import { addToDailyRecord } from "../../src/repository/daily/update-daily-records.ts";
 import type { Change } from "../../src/repository/log/change.ts";
 import { logName, stamp } from "../../src/repository/log/log-names.ts";
 import { type LogSegment, sealLog } from "../../src/repository/log/log-object.ts";
 import { Run } from "../../src/repository/runs/run.ts";
+import { deleteSnapshots } from "../../src/repository/snapshots/receipts.ts";
 import { randomPart } from "../../src/repository/snapshots/shard.ts";
 import { type Snapshot, type StreamEntry, snapshotId } from "../../src/repository/snapshots/snapshot.ts";
 import { encodeRecord, type StreamRecord } from "../../src/repository/snapshots/stream-record.ts";
@@ -65,6 +68,9 @@ export async function buildLongHistory(
     await repository.store.put(name, await sealLog(repository.keyRing, name, changes));
   }
 
+  // Real runs keep the daily records up to date.
+  assert.ok(await addToDailyRecord(repository, { day: dayOf(new Date()), record: {} }, await repository.snapshots()));
+
   await server.session.api.deleteStream("GONE");
   const bucket = await RawBucket.create(server.nc, "B");
   for (let key = 1; key <= size.keys; key++) {
@@ -80,7 +86,7 @@ export async function buildLongHistory(
 
 /** Creates the old streams and stores their messages. Returns a snapshot of that time, which is not stored. */
 async function backUpAt(story: RepositoryStory, takenAt: string): Promise<Snapshot> {
-  const { repository, server, store } = story;
+  const { repository, server } = story;
   for (const name of oldStreams) {
     const config = { name, subjects: [`${name}.>`], storage: "file" } as const;
     const messages = Array.from({ length: messagesOfEach }, (_, index) => ({
@@ -98,7 +104,8 @@ async function backUpAt(story: RepositoryStory, takenAt: string): Promise<Snapsh
     return { ...entry, takenAt, record: await run.records.add(encodeRecord(record)) };
   });
   const stored = await run.commit({ tool: "", server: "", unexpected: [], streams });
-  for (const { name } of await repository.snapshots()) await store.delete(name);
+  const ids = (await repository.snapshots()).map(({ id }) => id);
+  await deleteSnapshots(repository, ids, { deleting: repository.deleting });
   return { ...snapshot, streams: stored.streams };
 }
 
