@@ -90,7 +90,8 @@ describe("sites whose names do not tell them apart", () => {
         await shared.ends(16, service, "undo ORDERS --yes");
         assert.match(await shared.ends(0, undefined, "site move nats-0 --to nats-0-2"), /Set aside 2 snapshots/);
         assert.deepEqual(await shared.stored("nats-0"), real);
-        assert.match(await shared.backUp(service), /^new nats-0-\d$/);
+        // As a new site, the twin would make the site's own address look healthy.
+        assert.equal(await shared.backUp(service), "nats-0-3 claims nats-0");
         behind = prod;
         assert.equal(await shared.backUp(service), "nats-0");
         assert.deepEqual([await read(prod.url), await read(staging.url)], [real, test]);
