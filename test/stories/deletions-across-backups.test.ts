@@ -91,22 +91,26 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
   });
 
   for (const isReported of [true, false]) {
-    it(`finds a start that new keys concealed, ${isReported ? "after" : "before"} the alarm`, widens, async () => {
-      const name = `start${isReported}`;
-      const bucket = await createBucket(name);
-      for (const first of [1, 9]) {
-        await bucket.delete(first, first + 7);
-        await bucket.put(100 + first, 107 + first);
-        await stage.expect(0, "backup", name);
-      }
-      await sleep(200);
-      await bucket.delete(17, 80);
-      if (isReported) await stage.expect(16, "backup", name);
-      await stage.expect(3, "undo", name, "--yes");
-      assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [names(1, 16), true]);
-      await stage.expect(0, "undo", name, "--key", ">", "--yes");
-      assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [[], false]);
-    });
+    it(
+      `finds a start that new keys concealed, ${isReported ? "after" : "before"} the alarm`,
+      isReported ? widens : {},
+      async () => {
+        const name = `start${isReported}`;
+        const bucket = await createBucket(name);
+        for (const first of [1, 9]) {
+          await bucket.delete(first, first + 7);
+          await bucket.put(100 + first, 107 + first);
+          await stage.expect(0, "backup", name);
+        }
+        await sleep(200);
+        await bucket.delete(17, 80);
+        if (isReported) await stage.expect(16, "backup", name);
+        await stage.expect(3, "undo", name, "--yes");
+        assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [names(1, 16), true]);
+        await stage.expect(0, "undo", name, "--key", ">", "--yes");
+        assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [[], false]);
+      },
+    );
   }
 
   for (const compactedTo of [50, 80]) {

@@ -19,7 +19,7 @@ import { RepositorySource, repositoryStates } from "../../source/repository-sour
 import type { StreamState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
-import type { FoundAccident } from "../choose/accident.ts";
+import { accident, type FoundAccident } from "../choose/accident.ts";
 import { withoutReported } from "../choose/combine-accidents.ts";
 import { Accidents } from "../choose/find-accidents.ts";
 import { notedOfLoss } from "../choose/restored-parts.ts";
@@ -119,10 +119,19 @@ export interface LossSearch {
   readonly hasDiverged?: boolean | undefined;
   /** The job finishes an interrupted replacement. */
   readonly resumesReplacement?: boolean | undefined;
-  /** Set for the merge of a live queue. `open`: the recorded losses. */
+  /** Set for the merge of a live queue or bucket. `open`: the recorded losses. */
   readonly findUnrecorded?:
     | ((last: StreamEntry, open: readonly FoundAccident[]) => Promise<readonly FoundAccident[]>)
     | undefined;
+}
+
+/** Counters do not show a mass deletion, so this takes the ones that the job's backups were chosen for. Pure. */
+export function massDeletionFinder(sources: readonly BackupSource[]): LossSearch["findUnrecorded"] {
+  const states = repositoryStates(sources);
+  const deletions = states.flatMap(({ entry, deletedUpTo }, index) =>
+    deletedUpTo === undefined ? [] : accident("messages-lost", entry, states.slice(index)),
+  );
+  return deletions.length > 0 ? async () => deletions.toReversed() : undefined;
 }
 
 /** The losses that a stream had when a job began, newest first, also one that no backup has seen. Throws the store's errors. */

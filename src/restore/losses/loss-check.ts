@@ -13,7 +13,14 @@ import { emptyReport, joinReports, type LossReport, lacksWantedData, uncheckedRe
 import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { Missing } from "./count-missing.ts";
-import { findLosses, findReleasedDeletion, findTargetLosses, type KnownBackups, type Loss } from "./find-losses.ts";
+import {
+  findLosses,
+  findReleasedDeletion,
+  findTargetLosses,
+  type KnownBackups,
+  type Loss,
+  massDeletionFinder,
+} from "./find-losses.ts";
 import { type LeftHistory, leftHistory, lossOfHistory } from "./left-history.ts";
 import { countLeftInBackup, type LeftInBackup, sumLeft } from "./left-in-backup.ts";
 import { type ComparedLoss, LossComparer } from "./loss-comparer.ts";
@@ -260,7 +267,7 @@ export class LossCheck implements LossReview {
       isRebuilt: done !== undefined,
       hasDiverged,
       resumesReplacement,
-      findUnrecorded: before && this.#queueLosses?.finderFor(ended),
+      findUnrecorded: before && (this.#queueLosses?.finderFor(ended) ?? massDeletionFinder(ended.sources)),
     };
     return await findLosses(this.#backups, search).catch(ignoring());
   }
