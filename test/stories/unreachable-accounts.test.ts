@@ -309,8 +309,9 @@ describe("an account that can no longer be reached", () => {
     assert.match(await scene.paste(1, "relight status"), /account SHOP is not being backed up.*restart the agent/s);
     await agent.stop();
     await using restarted = scene.startAgent();
-    await restarted.says("backup");
     await restarted.says("alarm-ended", /account APP can no longer be reached.*account SHOP is not being backed up/);
+    await write(scene.urlOf("app"), ["new"]);
+    await restarted.says("backup");
   });
 
   it("raises an alarm in a running agent for all accounts", widens, async () => {

@@ -100,6 +100,8 @@ function findAlarms(
     const reason = facts.unexpected.findLast(({ account, stream }) => {
       return stream === "*" && (account === label || account === name);
     });
+    const redirected = known.length === 0 && reason ? redirectedAlarms(facts, name) : [];
+    if (redirected.length > 0) return redirected;
     // Its streams may be new, or belong to a shard that has not run. They have their own alarms.
     if (known.length === 0 && (facts.shards || targets.content.allAccounts) && !reason) return [];
     // Without a backup to count from, the RPO of an offline leaf node counts from the start of the outage.

@@ -57,10 +57,14 @@ export function siteAlarms(facts: RepositoryFacts): readonly Alarm[] {
 
 /** A running agent refuses to follow its user into another account, so that account gets no backups. Pure. */
 export function redirectedAlarms(
-  { streams, newest, withoutAgent }: RepositoryFacts,
+  { streams, restores, newest, withoutAgent }: RepositoryFacts,
   account: string | null,
 ): readonly Alarm[] {
-  const successor = successorOf(streams, account);
+  // The backup after a restore into the successor drops the entries of the old account.
+  const restoredInto = streams.some((entry) => entry.account === account)
+    ? undefined
+    : restores.findLast(({ fromAccount }) => fromAccount === account)?.account;
+  const successor = successorOf(streams, account) ?? restoredInto;
   const { accounts = [], allAccounts } = newest.targets?.content ?? {};
   if (successor === undefined || withoutAgent || allAccounts || accounts.some(({ name }) => name === successor))
     return [];
