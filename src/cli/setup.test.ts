@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { AgentProcess } from "../../test/support/agent-process.ts";
@@ -13,6 +22,9 @@ import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { widens } from "../../test/support/tested-versions.ts";
 import { loadSettings } from "../agent/configuration/settings.ts";
+import { findServer } from "../drill/servers/find-server.ts";
+import { cachedServer, markOfficial } from "../drill/servers/server-cache.ts";
+import { exactVersion } from "../drill/servers/server-versions.ts";
 import { isPassword, readUsers } from "../web/server/access/passwords.ts";
 
 describe("relight setup", () => {
@@ -151,7 +163,18 @@ describe("relight setup", () => {
       mode: 0o755,
     });
     writeFileSync(story.path("secret"), "#!/bin/sh\necho password\n", { mode: 0o755 });
-    const variables = { PAGER_KEY: "secret-key", TEAM: "on call", RELIGHT_SERVER_SOURCES: "none" };
+    // Without sources, a drill takes only a cached server that is marked as official.
+    const cache = story.path("cache/nats-server");
+    const { path: binary, version } = await findServer({ version: "2.15" });
+    const pinned = exactVersion("2.15") ?? version;
+    await markOfficial(cache, pinned, binary);
+    copyFileSync(binary, cachedServer(cache, pinned));
+    const variables = {
+      PAGER_KEY: "secret-key",
+      TEAM: "on call",
+      RELIGHT_SERVER_SOURCES: "none",
+      RELIGHT_CACHE: story.path("cache"),
+    };
     const setup = (more: string, others = {}) =>
       pasteIntoShell(story.directory, `relight setup --yes ${more} 2>&1`, { ...variables, ...others });
     const flags = `-s ${story.server.url} --listen 127.0.0.1:${story.server.port} -r backups --password-command ./secret --alarm-command '"$HOME"/page "$TEAM"'`;

@@ -233,7 +233,7 @@ describe("a repository with merged segments and index pages", () => {
         assert.deepEqual([new Set(next.segments.map(({ pack }) => pack)).size, pagesIn(next).length], [3, 2]);
       }
     }
-    assert.equal(crashes, 20);
+    assert.equal(crashes, 22);
   });
 
   it("RP-93, RP-94: asks a bucket as much after 150 backups as after 50, and finds a deleted pack", async () => {

@@ -70,9 +70,15 @@ export function isServersOwn(
     // Servers before 2.14 give every stream a duplicate window. Later ones do not if the stream sources others.
     return difference.field === "duplicate_window" && difference.before === undefined;
   }
-  if (difference.kind !== "consumer-state") return false;
+  if (difference.kind !== "consumer-state" && difference.kind !== "consumer-config") return false;
   const consumer = before.consumers.find((one) => one.name === difference.consumer);
   if (!consumer) return false;
+  if (difference.kind === "consumer-config") {
+    // A new leader before 2.12.8 would skip messages under that policy. The restore reports the change.
+    const isReplicated = pair.clustered === true && Number(after.info.config.num_replicas) > 1;
+    const losesPolicy = consumer.config.deliver_policy === "last_per_subject" && !versionAtLeast(pair.to, "2.12.8");
+    return isReplicated && losesPolicy && ["deliver_policy", "opt_start_seq"].includes(difference.field);
+  }
   if (difference.field === "num_pending" && isFilterLost(consumer, pair)) return true;
   // For a consumer that has not begun, a new leader reports a position based on the stream's first sequence.
   const now = after.consumers.find((one) => one.name === difference.consumer);
