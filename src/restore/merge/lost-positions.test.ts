@@ -58,7 +58,7 @@ describe("a merge that continues one which was cut off around adding the replica
   }
 
   const outcomeOf = (result: StreamRestoreResult) =>
-    result.status === "restored" ? result.done.outcome : assert.fail();
+    result.status === "restored" ? result.done.outcome : assert.fail("error" in result ? result.error : result.status);
 
   const lost = /^consumer "work" lost its position .* at sequence 5\)$/;
   const faultsOf = (result: StreamRestoreResult): string =>
@@ -124,11 +124,13 @@ describe("a merge that continues one which was cut off around adding the replica
       await scene.backUp();
       await api.deleteStream("COPY");
       const list = api.consumers.bind(api);
+      let resetting: Promise<void> | undefined;
       const afterReset: typeof list = async (stream) => {
-        await reset(scene);
+        if (stream === "COPY") resetting ??= reset(scene);
+        await resetting;
         return await list(stream);
       };
-      mock.method(api, "consumers", afterReset, { times: 1 });
+      mock.method(api, "consumers", afterReset);
       assert.match(faultsOf(await scene.mergeLatest()), lost);
     },
   );

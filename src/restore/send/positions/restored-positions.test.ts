@@ -120,7 +120,12 @@ for (const version of testedVersions(["2.12"], "2.10", "2.11", "2.14", "2.15"))
             assert.equal(state.messages, retention === "limits" ? 30 : 30 - removed);
           });
         await assertMessages(3);
-        const positions = await readPositions(api, stream);
+        // A replicated consumer reports a delivery only once its Raft group has applied it.
+        const positions = await eventually(async () => {
+          const reported = await readPositions(api, stream);
+          for (const [deliveries] of Object.values(reported)) assert.equal(deliveries, 5);
+          return reported;
+        });
         const [snapshots, eventCount] = [countSnapshots(story.cluster), events.getReceived()];
 
         assert.deepEqual([...(await fillRaftLogs(api, stream, names))].sort(), names.toSorted());
