@@ -1,6 +1,6 @@
 /** Follows "SFTP and WebDAV" in docs/stores.md, with rclone's own servers as the remote ends. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { globSync, mkdirSync, statSync } from "node:fs";
 import { connect } from "node:net";
@@ -11,7 +11,6 @@ import { commandsBelow } from "../support/commands-below.ts";
 import { eventually } from "../support/eventually.ts";
 import { fillStream } from "../support/fill.ts";
 import { jsRequest } from "../support/js-request.ts";
-import { onPath } from "../support/on-path.ts";
 import { pasteIntoShell } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
 
@@ -42,7 +41,10 @@ async function serve(home: string, script: string, port: number, variables: Vari
   return { [Symbol.asyncDispose]: kill };
 }
 
-describe("a repository behind rclone serve s3", { skip: !onPath("rclone") && "needs rclone" }, () => {
+/** Debian 12 has an rclone without that command. */
+const servesS3 = /^ +s3 /m.test(spawnSync("rclone", ["serve", "--help"], { encoding: "utf8" }).stdout ?? "");
+
+describe("a repository behind rclone serve s3", { skip: !servesS3 && "needs rclone 1.65 or later" }, () => {
   for (const [protocol, remote] of Object.entries(remotes)) {
     it(`on ${protocol}: backs up, survives kills of rclone, prunes, restores and runs one agent at a time`, async () => {
       await using story = await StoryServer.start("2.14");
