@@ -125,7 +125,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await fetchMessages(stage.nc, "EVENTS", "worker", 2);
       const reset = await summaryOf(0, "undo", "EVENTS", "--consumer", "worker", "--at", at, "--yes");
       assert.equal(reset.loss_report.only_in_backup[0]?.count, 20);
-      assert.equal(reset.streams[0].plan.merge.way, "reset");
+      assert.equal(reset.streams[0].plan.merge.way, version === "2.10" ? "swap" : "reset");
       await stage.run("backup");
       await stage.expect(1, "status");
       await stage.expect(0, "undo", "EVENTS", "--yes");
