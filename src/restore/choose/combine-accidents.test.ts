@@ -4,7 +4,7 @@ import { entryOf, hoursAgo } from "../../../test/support/plain-catalogue.ts";
 import { marginMs } from "../../repository/log/change.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
 import { accident, type FoundAccident } from "./accident.ts";
-import { combineInterrupted, withLoweredLimit, withoutReported } from "./combine-accidents.ts";
+import { combineInterrupted, withLoweredLimit, withoutReported, withPurges } from "./combine-accidents.ts";
 
 /** A purge after the backup that is so many hours old. */
 function purgeAfter(age: number, fields: Partial<FoundAccident> = {}): FoundAccident {
@@ -32,6 +32,15 @@ it("a purge counts once if any state of a reported loss is within the log's marg
     return withoutReported([purgeAfter(9, { backup })], reported).length;
   };
   assert.deepEqual([-marginMs - 1, -marginMs, marginMs, marginMs + 1].map(countAt), [1, 0, 0, 1]);
+});
+
+it("the rest of an audited loop of purges joins that loss, and a later purge does not", () => {
+  const seenAt = hoursAgo(1.5);
+  const audit = { kind: "purge", at: hoursAgo(2.5), client: {}, isRepeated: true } as const;
+  const loop = { ...older, seenAt, audit };
+  const rest = { ...latest, seenAt, isCountedPurge: true } as const;
+  const later = purgeAfter(1, { isCountedPurge: true });
+  assert.deepEqual(withPurges([loop], [later, rest]), [{ ...loop, states: [...older.states, ...rest.states] }, later]);
 });
 
 it("a lowered limit is undone last, unless it was raised again or its undo was interrupted", () => {

@@ -99,8 +99,23 @@ export function withLoweredLimit(
 export function withPurges(losses: readonly FoundAccident[], purges: readonly FoundAccident[]): FoundAccident[] {
   const unrecorded = withoutReported(purges, losses);
   if (losses.some(changesSequences)) return [...combineIncident(unrecorded), ...losses];
-  if (!losses.every(({ isCountedPurge }) => isCountedPurge)) return [...losses, ...unrecorded];
+  if (!losses.every(({ isCountedPurge }) => isCountedPurge)) return withinAuditedLosses(losses, unrecorded);
   return combineIncident([...unrecorded, ...losses].sort((a, b) => b.backup.localeCompare(a.backup)));
+}
+
+/**
+ * A backup in the middle of an audited loop of purges has jobs that the backup before the loop lacks. The counters show
+ * the rest of the loop as a purge after that backup, which joins the audited loss. Other purges come last.
+ */
+function withinAuditedLosses(losses: readonly FoundAccident[], purges: readonly FoundAccident[]): FoundAccident[] {
+  const isWithin = (purge: FoundAccident, { audit, backup, seenAt }: FoundAccident): boolean =>
+    audit?.isRepeated === true && seenAt !== undefined && purge.seenAt === seenAt && purge.backup > backup;
+  const joined = losses.map((loss) => {
+    const parts = purges.filter((purge) => isWithin(purge, loss));
+    if (parts.length === 0) return loss;
+    return { ...loss, states: inTimeOrder([loss, ...parts].flatMap(({ states }) => states)) };
+  });
+  return [...joined, ...purges.filter((purge) => !losses.some((loss) => isWithin(purge, loss)))];
 }
 
 /** Adds the removals that are only warnings. They come last, unless an interrupted undo was restoring them. */
