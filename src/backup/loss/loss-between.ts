@@ -40,7 +40,9 @@ export function laterIn(record: StreamRecord): LaterStream {
 export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall = false): LossKind | undefined {
   const { info, live, segments, exactThrough, expired, at, isRestored } = later;
   const { state } = info;
-  const hasOldMessages = state.messages > 0 && Date.parse(state.first_ts) <= Date.parse(known.state.last_ts);
+  // A stream that was recreated after an empty backup has no messages from before that backup. A restored one has.
+  const knownUntil = known.live.count > 0 ? known.state.last_ts : (known.serverTime ?? known.takenAt);
+  const hasOldMessages = state.messages > 0 && Date.parse(state.first_ts) <= Date.parse(knownUntil);
   if (known.live.count === 0 && known.consumers.length === 0) return undefined;
   const messages = live && {
     stream: {

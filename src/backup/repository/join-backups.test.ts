@@ -8,6 +8,8 @@ import {
   sketchInfo,
   sketchRecord,
 } from "../../../test/support/sketch-backup.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
 import { type ConcurrentBackup, joinBackups } from "./join-backups.ts";
 
@@ -41,4 +43,29 @@ it("finds a mass deletion of keys that only one of two overlapping runs has stor
   assert.deepEqual(await pinsAfter(60), [{ takenAt: hour(1), deletion: { keys: 60, upTo: 160 } }]);
   assert.deepEqual(await pinsAfter(5), []);
   assert.deepEqual(await pinsAfter(60, true), []);
+});
+
+it("takes older messages in a stream that was empty for a restore, even before its record is written", async () => {
+  const backupOf = (hours: number, messages: number, firstTime: string): ConcurrentBackup => {
+    const { config, state } = sketchInfo(1, messages);
+    const record = sketchRecord({
+      config,
+      created: hour(hours - 1),
+      takenAt: hour(hours),
+      state: { ...state, messages, first_ts: firstTime, last_ts: firstTime },
+      through: messages,
+      live: messages > 0 ? sequences(1, messages) : new SequenceRanges(),
+      consumers: [{ name: "worker" } as ConsumerInfo],
+      before: [],
+    });
+    return { entry: sketchEntry({ takenAt: hour(hours), record: placeIn(`run ${hours}`) }), record, pinned: [] };
+  };
+  const lossesWith = async (firstTime: string) => {
+    const [empty, later] = [backupOf(2, 0, "0001-01-01T00:00:00Z"), backupOf(4, 20, firstTime)];
+    const facts = { known: later.entry, restores: [], releases: [], hasDiverged: async () => false, now: hour(5) };
+    const joined = await joinBackups([empty, later], { ...facts, expectsPurges: false });
+    return joined?.losses.map(({ code }) => code) ?? [];
+  };
+  assert.deepEqual(await lossesWith(hour(3)), ["created-anew"]);
+  assert.deepEqual(await lossesWith(hour(1)), []);
 });
