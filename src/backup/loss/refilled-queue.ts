@@ -10,8 +10,8 @@ import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 /**
  * Whether an empty queue ends at the sequence of the backup's last job, but has stored that sequence later. Pure.
  *
- * A replica that copies a stream gives deleted sequences the current time, so a queue with several replicas proves nothing.
- * Neither does a sequence that the backup lacks, because a restore dates that in the same way.
+ * A new replica gives deleted sequences the current time, and so does a restore. So this requires a single replica, and
+ * a last job that is in the backup.
  */
 export function isRefilledQueue(backup: Pick<StreamRecord, "config" | "state" | "live">, queue: StreamInfo): boolean {
   const { config, state } = queue;

@@ -6,7 +6,7 @@ export interface Certificate {
   readonly key: string;
 }
 
-/** Creates a self-signed certificate for 127.0.0.1 with a new key. It is valid at any time, because it ends with its servers. */
+/** Creates a self-signed certificate for 127.0.0.1 with a new key. It never expires. */
 export async function loopbackCertificate(): Promise<Certificate> {
   // The library needs this loaded first.
   await import("reflect-metadata");

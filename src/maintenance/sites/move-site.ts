@@ -42,7 +42,7 @@ export interface MovedSite {
   readonly setAside: number;
   /** The id of the newest snapshot of these servers that an earlier move has set aside. This move does not undo that. */
   readonly stillAside: string | undefined;
-  /** The streams whose continuous backup has messages that are in no snapshot, and so are lost when that is set aside. */
+  /** The streams with messages that only the continuous backup has. The move makes those unrestorable. */
   readonly unrestorable: readonly string[];
   /** The set-aside backups that may have messages which the site lacks. Empty in a dry run. */
   readonly unmerged: readonly SetAsideBackup[];

@@ -21,7 +21,7 @@ const withoutEarlierUndos = (search: Search): Search => ({
   statusOf: lossStatusFinder(search.restores.map((restore) => ({ ...restore, undoes: [] }))),
 });
 
-/** Puts the loss since the last backup first. A mass deletion that has continued since it was reported is one accident. */
+/** Puts the latest loss first. It replaces a reported mass deletion that it continues. */
 export function withLatest(latest: FoundAccident | undefined, earlier: readonly FoundAccident[]): FoundAccident[] {
   if (!latest) return [...earlier];
   const isPartOfLatest = (loss: FoundAccident): boolean =>

@@ -20,10 +20,7 @@ export interface EndedStream {
   readonly done?: Pick<ExecutedRestore, "safety" | "safetySnapshot"> | undefined;
   /** The id of the safety snapshot that a merge has taken. */
   readonly mergeSnapshot?: string | undefined;
-  /**
-   * This run finishes an interrupted merge that has saved the stream into a directory, and may have rebuilt it. Neither the
-   * live stream nor the repository shows what the original had lost.
-   */
+  /** An interrupted merge has saved the original stream only into a directory, so its losses are unknown. */
   readonly isLossConcealed?: boolean | undefined;
   /** This run finishes an interrupted replacement, which has already saved the stream and may have deleted it. */
   readonly resumesReplacement?: boolean | undefined;
@@ -41,7 +38,7 @@ export interface ReviewedStream {
 
 /** Compares the server with the last backups before a stream's losses. No method throws. */
 export interface LossReview {
-  /** Call it before a reset, or a swap without a safety snapshot. Both rewrite the counters that prove the purge of a queue. */
+  /** Saves the evidence of a queue's purge. Call it before a reset, or a swap without a safety snapshot. */
   beforeCountersChange(plan: RestorePlan): Promise<void>;
   /** `isRecorded`: the repository gets the result. */
   of(ended: EndedStream, isRecorded: boolean): Promise<ReviewedStream>;
