@@ -272,3 +272,7 @@ function writeUvarint(bytes: Uint8Array, at: number, value: number): number {
   bytes[to++] = rest;
   return to;
 }
+
+/** The sequences from `first` to `last`, if any. Pure. */
+export const sequenceRange = (first: number, last: number): SequenceRanges =>
+  SequenceRanges.from(first <= last ? [[first, last]] : []);

@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { SequenceRanges, sequenceRange } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -17,9 +17,6 @@ export interface Look extends SeenStream {
 
 /** A list of deleted sequences is asked for less often, the longer it is: a million every 20 s. */
 const listedPerMs = 50;
-
-const range = (first: number, last: number): SequenceRanges =>
-  SequenceRanges.from(first <= last ? [[first, last]] : []);
 
 /** Which messages a followed stream has, and whether those that it no longer has are a loss. */
 export class LiveSet {
@@ -84,7 +81,9 @@ export class LiveSet {
     this.isBehind = this.#clock.monotonic() < this.#listedAt + deleted / listedPerMs;
     if (this.isBehind) return seen;
     this.#listedAt = this.#clock.monotonic();
-    const expected = this.#exact.live.union(range(this.#exact.through + 1, state.last_seq)).above(state.first_seq - 1);
+    const expected = this.#exact.live
+      .union(sequenceRange(this.#exact.through + 1, state.last_seq))
+      .above(state.first_seq - 1);
     if (expected.count === state.messages && !this.#isDoubted) return { ...seen, live: expected };
     this.#isDoubted = false;
     return (await listedState(session, seen, now)) ?? seen;
@@ -115,7 +114,7 @@ export class LiveSet {
       return { through, gone: new SequenceRanges(), exactThrough: this.exactThrough };
     }
     const there = live.intersection(stored);
-    const gone = exact.live.union(range(exact.through + 1, through)).difference(there);
+    const gone = exact.live.union(sequenceRange(exact.through + 1, through)).difference(there);
     this.#exact = {
       ...exact,
       config: info.config,

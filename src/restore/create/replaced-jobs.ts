@@ -1,12 +1,12 @@
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
-import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { type SequenceRanges, sequenceRange } from "../../formats/sequence-ranges.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { getMessage } from "../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import { type SequenceReuse, sequenceRange } from "../swap/late-acks.ts";
+import type { SequenceReuse } from "../swap/late-acks.ts";
 
 /**
  * The live sequences that a replacement gives to other messages: those after the end of the backup, which new publishes

@@ -1,10 +1,10 @@
-import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { SequenceRanges, sequenceRange } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { Shifts } from "../../source/merge/shifts.ts";
 import { formatConsumerNames } from "../plan/consumer-names.ts";
-import { jobsInFlight, type SequenceReuse, sequenceRange, skipsWork } from "../swap/late-acks.ts";
+import { jobsInFlight, type SequenceReuse, skipsWork } from "../swap/late-acks.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
 const hint = (): string =>

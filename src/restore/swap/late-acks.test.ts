@@ -6,6 +6,7 @@ import { readConsumer } from "../../../test/support/read-consumers.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
 import { testedVersions, widens } from "../../../test/support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
+import { sequenceRange } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -13,7 +14,7 @@ import { systemClock } from "../../system/clock.ts";
 import type { Patience } from "../../system/until.ts";
 import type { StreamRestoreResult } from "../job/restore-result.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { jobsInProgress, sequenceRange, skipsWork } from "./late-acks.ts";
+import { jobsInProgress, skipsWork } from "./late-acks.ts";
 
 it("MG-65: a late acknowledgement covers its own sequence, or all up to it", () => {
   const skips = (ack_policy: string, version: string, [first, last]: [number, number]): boolean =>

@@ -8,7 +8,7 @@ import { canReadStates, fetchExactStates } from "../../backup/repository/consume
 import { RelightError, type RelightErrorOptions } from "../../errors.ts";
 import type { ConsumerState } from "../../formats/filestore/consumer-state.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
-import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { SequenceRanges, sequenceRange } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -39,10 +39,6 @@ export interface SequenceReuse<Found = SequenceRanges | Promise<SequenceRanges>>
 /** Most jobs end within the first interval, which saves the snapshot for the exact states. */
 const firstLookMs = 500;
 const snapshotEveryMs = 10_000;
-
-/** The sequences from `first` to `last`, if any. Pure. */
-export const sequenceRange = (first: number, last: number): SequenceRanges =>
-  SequenceRanges.from(first <= last ? [[first, last]] : []);
 
 /** The sequences of the jobs that workers may hold, as far as the API shows them. Pure. */
 export const jobsInFlight = (consumer: ConsumerInfo): SequenceRanges =>

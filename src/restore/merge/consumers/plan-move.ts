@@ -1,6 +1,6 @@
 import { positionOf } from "../../../backup/loss/former-consumers.ts";
 import { parseRfc3339 } from "../../../formats/rfc3339.ts";
-import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import { SequenceRanges, sequenceRange } from "../../../formats/sequence-ranges.ts";
 import { findStartFloor } from "../../../jetstream/ack-floor.ts";
 import type { ConsumerConfig, ConsumerInfo } from "../../../jetstream/api-types.ts";
 import { filtersOf } from "../../../jetstream/consumer-filters.ts";
@@ -254,7 +254,7 @@ function acknowledgedAboveFloor(
   const { exact, deliveries, pendingCount } = former.aboveFloor;
   const first = Math.max(sequenceBeforeStart, former.position) + 1;
   const last = Math.min(exact.upTo, lastBackedUpSequence);
-  const delivered = SequenceRanges.from(first <= last ? [[first, last]] : []);
+  const delivered = sequenceRange(first, last);
   return {
     acknowledged: delivered.difference(SequenceRanges.from(exact.pending)),
     maxCount: deliveries - pendingCount,
