@@ -55,7 +55,8 @@ describe("a configuration with all accounts and one context for each", () => {
         await publishAll(connection, [{ subject: name, payload: tenant }]);
       }
     }
-    await createStream(sessions.bank.api.connection, { name: "LOANS", subjects: ["LOANS"] });
+    for (const name of ["LOANS", "REFRESHED"])
+      await createStream(sessions.bank.api.connection, { name, subjects: [name] });
     await publishAll(sessions.bank.api.connection, [{ subject: "LOANS", payload: "bank" }]);
     mkdirSync(join(home, "relight"));
     writeFileSync(
@@ -110,6 +111,26 @@ describe("a configuration with all accounts and one context for each", () => {
     const pasted = await pasteIntoShell(home, /run: (relight .*)/.exec(refused.stderr)?.[1] ?? "false", {});
     assert.equal(pasted.code, 0, pasted.stderr);
     assert.deepEqual(await payloads("shop", "LOANS"), ["bank"]);
+  });
+
+  it("refuses another account of a named target site, unless that site has no other", async () => {
+    const config = `accounts {
+      TEST {jetstream: on, users: [{user: test, password: secret}]}
+      DEMO {jetstream: on, users: [{user: demo, password: secret}]}}`;
+    await using staging = await LocalServer.start({ version: "2.15", config });
+    const on = (user: string, line: string): Promise<RelightRun> =>
+      pasteIntoShell(home, `relight ${line} -s ${staging.url} --user ${user} --password secret`, {
+        RELIGHT_CONFIG: "",
+        RELIGHT_REPOSITORY: join(home, "relight", "backups"),
+      });
+    await using test = await openTestSession(staging.url.replace("//", "//test:secret@"));
+    await createStream(test.api.connection, { name: "OWN", subjects: ["OWN"] });
+    const backup = await on("test", "backup --site staging");
+    assert.equal(backup.code, 0, backup.stderr);
+    const refresh = "restore latest REFRESHED --if-exists replace --site site-1 --to-site staging";
+    assert.match((await on("demo", refresh)).stderr, /from account BANK, but you are connected to account DEMO/);
+    const accepted = await on("test", `${refresh} --dry-run`);
+    assert.equal(accepted.code, 0, accepted.stderr);
   });
 
   it("takes --context for the first of several users if the system account is on the command line", async () => {

@@ -9,11 +9,15 @@ interface Scene {
   readonly streams?: readonly string[];
   readonly logins?: readonly string[];
   readonly unreachable?: UnreachableAccount;
+  readonly targetAccounts?: readonly string[];
+  readonly otherSource?: string;
 }
 
-function isRefused({ source = "BANK", account = "SHOP", streams = [], logins = ["shop"], unreachable }: Scene) {
+function isRefused({ source = "BANK", account = "SHOP", streams = [], logins = ["shop"], ...scene }: Scene) {
+  const { unreachable, targetAccounts, otherSource } = scene;
   const backup = { account: source, stream: "ORDERS", takenAt: "2027-01-01T00:00:00.000Z", logins: ["bank"] };
-  return findForeignStream([backup], { account, streams, logins }, [{ ...backup, unreachable }]) !== undefined;
+  const lastBackups = [{ ...backup, unreachable }, ...(otherSource ? [{ ...backup, account: otherSource }] : [])];
+  return findForeignStream([backup], { account, streams, logins, targetAccounts }, lastBackups) !== undefined;
 }
 
 it("another tenant's stream is restored only if its account is named", () => {
@@ -32,4 +36,11 @@ it("a renamed account is known by its login, but not by its place in the configu
 it("another domain, a server without accounts and an unreported account are no other tenant", () => {
   for (const other of ["$G", ""]) assert.ok(!isRefused({ account: other }) && !isRefused({ source: other }));
   assert.ok(!isRefused({ account: "BANK@edge" }));
+});
+
+it("a named target site may call its account differently only if that is its only one, and no tenant of the source", () => {
+  assert.ok(!isRefused({ targetAccounts: ["SHOP"] }));
+  for (const targetAccounts of [[], ["BANK"], ["SHOP", "BANK"], ["SHOP", "MALL"]])
+    assert.ok(isRefused({ targetAccounts }), targetAccounts.join());
+  assert.ok(isRefused({ targetAccounts: ["SHOP"], otherSource: "SHOP" }));
 });

@@ -13,6 +13,8 @@ import { type ConnectedAccount, matchesStreamName } from "../../source/select-st
 interface Selection extends ConnectedAccount {
   /** The names and patterns, with accounts as the repository spells them. Empty: all streams. */
   readonly streams: readonly string[];
+  /** The accounts that have backups in the target site, if the operator has named it and it is not the source. */
+  readonly targetAccounts?: readonly string[] | undefined;
 }
 
 type Backup = Pick<StreamEntry, "account" | "stream" | "takenAt" | "logins" | "unreachable">;
@@ -28,10 +30,13 @@ const namesAccount = (name: string): boolean => name.includes("/") && !name.star
  */
 export function findForeignStream(
   selected: readonly Backup[],
-  { streams, account: connected = "", logins = [] }: Selection,
+  { streams, account: connected = "", logins = [], targetAccounts = [] }: Selection,
   lastBackups: readonly Backup[],
 ): Backup | undefined {
   const target = splitIdentity(connected).account;
+  // A site such as staging may call its account differently. That is no guess if it has only one.
+  const isOnlyTarget = targetAccounts.length > 0 && targetAccounts.every((account) => account === connected);
+  if (isOnlyTarget && !lastBackups.some(({ account }) => account === connected)) return undefined;
   // That an account has taken another's place in the configuration file does not make it the same tenant.
   const evidence = [...lastBackups, ...selected].map((backup) =>
     backup.unreachable?.cause === "unconfigured" ? { ...backup, unreachable: undefined } : backup,
@@ -48,18 +53,24 @@ export function findForeignStream(
   );
 }
 
-/** Throws ACCOUNT_MISMATCH for a stream of {@link findForeignStream}. Its context has the `streams` to type instead. */
+/**
+ * Throws ACCOUNT_MISMATCH for a stream of {@link findForeignStream}. Its context has the `streams` to type instead.
+ * `isNamedTarget`: the operator has named two sites as the source and the target.
+ */
 export async function refuseForeignStreams(
   repository: Repository,
   states: readonly { readonly entry: Backup }[],
   selection: Selection,
+  { isNamedTarget = false } = {},
 ): Promise<void> {
   const { account: connected = "", streams: typed } = selection;
   const selected = states.map(({ entry }) => entry);
   if (selected.every(({ account }) => account === connected)) return;
   const names = await readAccountNames(repository);
   const lastBackups = [...(await latestEntries(repository)).values()];
-  const foreign = findForeignStream(selected, { ...selection, streams: names.streamsOf(typed) }, lastBackups);
+  const targetBackups = isNamedTarget ? [...(await latestEntries(repository.target)).values()] : [];
+  const resolved = { streams: names.streamsOf(typed), targetAccounts: targetBackups.map(({ account }) => account) };
+  const foreign = findForeignStream(selected, { ...selection, ...resolved }, lastBackups);
   if (!foreign) return;
   const qualify = (name: string): string => {
     if (namesAccount(name)) return name;

@@ -109,9 +109,8 @@ export async function restoreAccount(
     choose: async (times) => {
       const backups = { ...backupRequest(request, times), logins: session.logins };
       const chosen = await choose(repository, backups, times);
-      // A site that the operator has named as the target, such as staging, may call its account differently.
       const isNamedTarget = request.route?.isAcross && request.route.areNamed;
-      if (!isNamedTarget) await refuseForeignStreams(repository, chosen.states, backups);
+      await refuseForeignStreams(repository, chosen.states, backups, { isNamedTarget });
       return chosen;
     },
     share: async ({ states, facts }) => ({ streams: await sizeStates(repository, states), facts }),
