@@ -20,12 +20,12 @@ export function replacedSequences(
   const { stream } = plan;
   let backup: Promise<History> | undefined;
   const verdicts = new Map<number, boolean>();
-  /** Histories that have forked never agree again, so the last job decides. A queue may have removed that one. */
+  /** Histories that have forked never agree again, so the last job decides. If none is left, nothing proves it. */
   const isSameHistory = async ({ first, last }: SequenceRanges): Promise<boolean> => {
     const message =
       (await getMessage(api, stream, { seq: last })) ??
       (await getMessage(api, stream, { seq: first, next_by_subj: ">" }));
-    if (!message || message.seq > last) return true;
+    if (!message || message.seq > last) return false;
     backup ??= openHistory(source, signal);
     const backedUp = await firstFrom(await backup, message.seq);
     return backedUp?.sequence === message.seq && backedUp.time === parseRfc3339(message.time);

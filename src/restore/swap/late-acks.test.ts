@@ -12,7 +12,9 @@ import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Patience } from "../../system/until.ts";
+import { replacedSequences } from "../create/replaced-jobs.ts";
 import type { StreamRestoreResult } from "../job/restore-result.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { jobsInProgress, skipsWork } from "./late-acks.ts";
 
@@ -110,6 +112,13 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.equal((await replace()).status, "restored");
       await holdNewJob(scene);
       assert.match(refusalOf(await replace(impatient())), /nats consumer rm REPLACED worker$/);
+    });
+
+    it("MG-65: takes a job whose message is gone for one of another history", async () => {
+      await site.create("GONE");
+      const prepared = { facts: { streamLastSequence: 4 }, plan: { stream: "GONE" } } as PreparedRestore;
+      const reused = await replacedSequences(site.session.api, prepared, undefined).findReused(sequenceRange(1, 2));
+      assert.equal(reused.count, 2);
     });
 
     it("MG-65: refuses to renumber a mirror and its origin while the mirror's worker holds a job", async (test) => {
