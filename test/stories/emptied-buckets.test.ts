@@ -82,16 +82,21 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     assert.deepEqual(await bucket.values(), { ...valuesOf(keys), later: "stays" });
   });
 
-  it("KY-17: is not all that a recreated bucket lacks if a durable consumer went with it", widens, async () => {
-    await (await RawBucket.create(stage.nc, "indexed")).put("key", "1");
-    await createConsumer(stage.nc, "KV_indexed", { durable_name: "indexer", ack_policy: "explicit" });
-    await stage.expect(0, "backup", "indexed");
-    await sleep(sameMomentMs);
-    await jsRequest(stage.nc, "STREAM.DELETE.KV_indexed");
-    const bucket = await RawBucket.create(stage.nc, "indexed");
-    assert.match(await stage.expect(3, "undo", "indexed", "--yes"), /Action required: consumer "indexer"/);
-    assert.deepEqual(await bucket.values(), { key: "1" });
-  });
+  for (const isRefilled of [false, true]) {
+    it(`KY-17: is not all that a recreated bucket lacks if a consumer went with it (refilled: ${isRefilled})`, async () => {
+      const name = `indexed-${isRefilled}`;
+      await (await RawBucket.create(stage.nc, name)).put("key", "1");
+      await createConsumer(stage.nc, `KV_${name}`, { durable_name: "indexer", ack_policy: "explicit" });
+      await stage.expect(0, "backup", name);
+      await sleep(sameMomentMs);
+      await jsRequest(stage.nc, `STREAM.DELETE.KV_${name}`);
+      const bucket = await RawBucket.create(stage.nc, name);
+      if (isRefilled) await bucket.put("key", "1");
+      const output = await stage.expect(3, "undo", name, "--yes");
+      assert.match(output, /^Not restored \(still in a backup\):\n.*consumer "indexer"/m);
+      assert.deepEqual(await bucket.values(), { key: "1" });
+    });
+  }
 
   it("is a loss if it strikes between the bucket's restore and the next backup", async () => {
     const bucket = await RawBucket.create(stage.nc, "again");

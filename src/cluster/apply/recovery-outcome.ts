@@ -82,8 +82,8 @@ function dataLeftInBackups({ lossReport }: EndedRun): readonly LeftOver[] {
   const wanted = lossReport.onlyInBackup.filter(({ isWanted }) => isWanted);
   return Array.from(new Set(wanted.map(({ account = "", stream }) => `${account}/${stream}`)), (key) => ({
     step: `incomplete:${key}`,
-    text: `some messages of ${key} were not restored and are only in a backup`,
-    hint: 'Run the command under "Not restored" in the summary.',
+    text: `some data of ${key} was not restored and is only in a backup`,
+    hint: 'Follow the steps under "Not restored" in the summary.',
   }));
 }
 

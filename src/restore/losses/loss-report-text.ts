@@ -2,6 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import { sum } from "../../system/sum.ts";
 import { countedNameList, countText, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
+import { formatConsumerNames } from "../plan/consumer-names.ts";
 import {
   type DataBack,
   type DataGap,
@@ -159,6 +160,11 @@ function inBackupSentences({
       return [
         `${count === null ? "earlier revisions" : countText(count, "earlier revision")} ${are} only in ${place}`,
         "The history can only be restored to a separate bucket",
+      ];
+    case "consumers":
+      return [
+        `${formatConsumerNames(names.map((name) => ({ name })))} of the deleted bucket ${names.length === 1 ? "is" : "are"} only in ${place}. Recreate each consumer with the deliver policy "all", so that it receives the restored entries`,
+        "",
       ];
     case "lowered":
       return [

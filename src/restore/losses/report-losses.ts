@@ -103,7 +103,7 @@ export function reportLosses(facts: StreamFacts): LossReport {
   const { plan, returned: count } = facts;
   const { stream, keys } = plan;
   const unit = keys ? entryWord(keys.kind) : "message";
-  const finders = [lacking, leftOut, lowered, rewritten, replaced, unclear, unchecked];
+  const finders = [lacking, leftOut, lowered, rewritten, lostConsumers, replaced, unclear, unchecked];
   const parts = finders.flatMap((find) => find(facts));
   return {
     back: [{ stream, count, unit }],
@@ -358,6 +358,11 @@ function previousValues(facts: StreamFacts, { count, names }: NonNullable<KeysPl
     : restoreCommand(facts, backup, "replace");
   const isOfWholeBucket = !isNamed || !source.canUndo;
   return { reason: "rewritten", count, names, backup, command, isOfWholeBucket, isOpen: source.isSetAside === true };
+}
+
+function lostConsumers(facts: StreamFacts): Part[] {
+  const names = facts.plan.keys?.lostConsumers;
+  return names ? [{ reason: "consumers", names, backup: backupTime(facts), isWanted: true, command: null }] : [];
 }
 
 function replaced({ plan: { leaving }, done, typedName }: StreamFacts): Part[] {

@@ -4,13 +4,11 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
 import { shortNameList } from "../../text/text.ts";
-import { formatConsumerNames } from "../plan/consumer-names.ts";
-import type { Fault } from "../plan/fault.ts";
 
 export interface MissingConsumers {
   readonly warnings: readonly string[];
-  /** For those that went with a deleted bucket. Any other may have been deleted on purpose. */
-  readonly faults: readonly Fault[];
+  /** The names of those that went with a deleted bucket. Any other may have been deleted on purpose. */
+  readonly lost: readonly string[];
 }
 
 /** Finds the durable consumers of the backups that the bucket lacks. `backups`: oldest first. Throws what the API throws. */
@@ -20,23 +18,19 @@ export async function findMissingConsumers(
   backups: readonly BackupDescription[],
 ): Promise<MissingConsumers> {
   const durables = backups.flatMap(({ facts }) => facts.consumers.filter((consumer) => consumer.config.durable_name));
-  if (durables.length === 0) return { warnings: [], faults: [] };
+  if (durables.length === 0) return { warnings: [], lost: [] };
   const { consumers, missing: unresponsive } = await api.consumers(config.name);
   const liveNames = new Set([...consumers.map(({ name }) => name), ...unresponsive]);
   const missingNames = new Set(durables.map(({ name }) => name)).difference(liveNames);
-  if (missingNames.size === 0) return { warnings: [], faults: [] };
+  if (missingNames.size === 0) return { warnings: [], lost: [] };
 
   const ofPreviousBucket = backups.findLast((backup) => backup.created && !isAmong(backup.created, [created]));
   // The server recreates the consumers of mirrors and sources, and one that can expire may have done so.
   const lost = (ofPreviousBucket?.facts.consumers ?? []).filter(
     ({ name, config }) => missingNames.has(name) && !config.sourcing && !config.inactive_threshold,
   );
-  const fault = {
-    text: `${formatConsumerNames(lost)} of the backup's bucket ${lost.length === 1 ? "was" : "were"} not restored`,
-    hint: 'Recreate each consumer with the deliver policy "all", so that it receives the restored entries.',
-  };
   return {
     warnings: [`deleted consumers are not restored: ${shortNameList([...missingNames])}`],
-    faults: lost.length > 0 ? [fault] : [],
+    lost: lost.map(({ name }) => name),
   };
 }

@@ -9,7 +9,6 @@ import { plainState, type StreamState } from "../../source/stream-state.ts";
 import { countText, timeText } from "../../text/text.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { changesSettings, raisedLimits } from "../plan/choices.ts";
-import type { Fault } from "../plan/fault.ts";
 import { limitChanges } from "../plan/limit-changes.ts";
 import { externalCopiesOf } from "../plan/live-copies.ts";
 import { withoutMixedRuns } from "../plan/mixed-runs-warning.ts";
@@ -29,8 +28,6 @@ export interface PlannedBucket {
   readonly backups: readonly BucketBackup[];
   /** Those that the job was given, oldest first. Empty if all are of a bucket that was replaced before the point in time. */
   readonly sources: readonly BackupSource[];
-  /** What will still be wrong after the writes. */
-  readonly faults: readonly Fault[];
 }
 
 export interface LiveBucket {
@@ -109,12 +106,14 @@ export async function planBucket(
     ...(changesSettings(choices) ? ["the configuration of the existing bucket is not changed"] : []),
     ...missingConsumers.warnings,
   ];
+  const selectsPart = Boolean(patterns?.length || revision || choices.cut);
+  const lostConsumers = selectsPart ? [] : missingConsumers.lost;
   const plan: RestorePlan = {
     stream,
     action,
     warnings,
     refusals: keys.refusals,
-    keys: followsOrigin ? { ...keys.plan, newer: 0 } : keys.plan,
+    keys: { ...keys.plan, ...(followsOrigin && { newer: 0 }), ...(lostConsumers.length > 0 && { lostConsumers }) },
     config: changes.length > 0 ? { ...config, ...raisedLimits(choices) } : config,
     changes,
     format: "v2",
@@ -130,9 +129,8 @@ export async function planBucket(
       streamLastSequence: state.last_seq,
     },
   };
-  const selectsPart = Boolean(patterns?.length || revision || choices.cut);
   const usedSources = ages.every((age) => age === "replaced") ? [] : sources;
-  return { plan, keys, backups, sources: usedSources, faults: selectsPart ? [] : missingConsumers.faults };
+  return { plan, keys, backups, sources: usedSources };
 }
 
 function chooseAction({ refusals, writes }: PreparedKeys): RestorePlan["action"] {

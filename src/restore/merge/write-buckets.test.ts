@@ -7,7 +7,6 @@ import { outcomeText } from "../../../test/support/memory-jetstream/merge-scene.
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { hasFaults } from "../job/restore-result.ts";
 import type { ExternalLiveCopy } from "../plan/live-copies.ts";
 import type { BucketBackup } from "./keys/read-contents.ts";
 
@@ -232,7 +231,7 @@ describe("the plan for a KV bucket", () => {
     }
   });
 
-  it("KY-17: reports a missing consumer as a fault only if it went with the previous bucket", async () => {
+  it("KY-17: takes a missing consumer for lost only if it went with the previous bucket", async () => {
     for (const isRecreated of [true, false]) {
       const scene = new KeyValueScene();
       scene.stream.created = "2020-01-01T00:00:00Z";
@@ -242,7 +241,7 @@ describe("the plan for a KV bucket", () => {
       scene.stream.consumers.clear();
       if (isRecreated) scene.recreate();
       else scene.stream.purge();
-      assert.equal(hasFaults(await scene.undo()), isRecreated);
+      assert.deepEqual((await scene.undo()).plan?.keys?.lostConsumers, isRecreated ? ["indexer"] : undefined);
     }
   });
 

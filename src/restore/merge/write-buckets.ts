@@ -166,7 +166,7 @@ async function writeBucket(
   const written = { ...writtenBucket(bucket, info, keys, choices), safety: safetySnapshot };
   const hasFailures = keys.left.some(({ outcome }) => outcome === "failed");
   await job.conclude({ plan, sources, returned: written.returned, hasFailures }, written);
-  const outcome = { mismatches: [], notes, faults: bucket.faults, consumers: [], arrived: 0 };
+  const outcome = { mismatches: [], notes, consumers: [], arrived: 0 };
   return { plan, info, outcome, keys, safetySnapshot, doubts: [], seconds: (clock.now() - started) / 1000 };
 }
 

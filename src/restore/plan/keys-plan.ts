@@ -50,6 +50,8 @@ export interface KeysPlan {
   readonly fromIncident?: { readonly count: number; readonly names: readonly string[] } | undefined;
   /** Set if the bucket may have had writes that no backup has: the time of the backup before them, if that is known. */
   readonly unknownWrites?: { readonly since: string | null } | undefined;
+  /** The durable consumers that went with the previous bucket of this name. The writes do not restore them. */
+  readonly lostConsumers?: readonly string[] | undefined;
 }
 
 /** A key that the plan would have written, and that was left alone. */

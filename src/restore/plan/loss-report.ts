@@ -30,7 +30,7 @@ export interface DataInBackup extends OfStream {
    * `replaced`: it was in the stream that was replaced. `unclear`: jobs that workers may have finished. `failed`: the
    * restore of the stream has failed. `unchecked`: nothing was compared, as for a skipped stream or after a kill.
    * `expired`, `ttl`: `max_age` or their own TTL has removed them before a consumer processed them. `revisions`: the
-   * earlier values of a bucket's keys.
+   * earlier values of a bucket's keys. `consumers`: the durable consumers in `names`, which a recreated bucket lacks.
    */
   readonly reason:
     | "missing"
@@ -41,6 +41,7 @@ export interface DataInBackup extends OfStream {
     | "expired"
     | "ttl"
     | "revisions"
+    | "consumers"
     | "lowered"
     | "rewritten"
     | "replaced"
@@ -50,7 +51,7 @@ export interface DataInBackup extends OfStream {
   /** Null: unknown. */
   readonly count: number | null;
   readonly unit: DataUnit;
-  /** With `rewritten`: the first names. */
+  /** With `rewritten` or `consumers`: the first names. */
   readonly names?: readonly string[] | undefined;
   /** With `rewritten`: the command selects no keys, so the others go back too. */
   readonly isOfWholeBucket?: boolean | undefined;
