@@ -58,9 +58,11 @@ export async function planFallback(
   const needed = selected.flatMap((entry) => (undoesLosses ? withBackupsBeforeLosses(entry) : neededOf(entry)));
   const fallbacks = await findFallbacks(repository, needed, options);
   if (purpose === "restore" && !isLatest) return await withLaterBackups(repository, fallbacks, options);
-  // The backup after a loss lacks what an undo is looking for.
+  // The backup after a loss lacks what an undo is looking for, unless it precedes the next loss of the same incident.
   const damaged = fallbacks.filter(({ isDamaged }) => isDamaged);
-  const offered = purpose === "undo" && damaged.length > 0 ? damaged : fallbacks;
+  const isNeededByUndo = ({ isDamaged, precedesLoss, takenAt }: Fallback): boolean =>
+    isDamaged || (precedesLoss && damaged.some((backup) => backup.takenAt < takenAt));
+  const offered = purpose === "undo" && damaged.length > 0 ? fallbacks.filter(isNeededByUndo) : fallbacks;
   return undoesLosses ? [...offered, ...(await findBeforeSubstitutes(repository, offered, options))] : offered;
 }
 

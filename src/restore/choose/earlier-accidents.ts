@@ -100,8 +100,10 @@ async function pinnedAccidents(
 async function kindOfPin({ repository }: Search, pin: EarlierStream, next: StreamEntry): Promise<LossKind> {
   if (pin.isContinued) return "messages-lost";
   if (pin.isRestart) return "created-anew";
-  const [before, after] = await Promise.all([repository.readRecord(pin.record), repository.readRecord(next.record)]);
-  return before.created === after.created ? "went-back" : "created-anew";
+  const [before, after] = await Promise.all(
+    [pin, next].map(({ record }) => repository.readRecord(record).catch(unlessDamaged)),
+  );
+  return before && before.created === after?.created ? "went-back" : "created-anew";
 }
 
 interface PinnedState {

@@ -4,7 +4,7 @@ import { liveQueueState } from "../../backup/loss/queue-evidence.ts";
 import { checkQueueSpan, type Observation, type QueueStep, showsRemoval } from "../../backup/loss/queue-steps.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
-import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, unlessOutOfReach } from "../../repository/snapshots/latest-entries.ts";
 import { isReleased, readReleases } from "../../repository/snapshots/releases.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isOtherBranch, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -123,7 +123,10 @@ async function checkSteps(
     const until = laterRecord?.takenAt ?? last.takenAt;
     const expired = laterRecord ? undefined : later && (await readLiveExpired(search, record, later));
     const span = { entry, record, until, following, expired, readsLog: !laterRecord, notBefore: restore?.at };
-    const checked = await checkQueueSpan(search, span);
+    // The subjects for a filtered consumer are in the messages, which an older backup may have lost.
+    const checking = checkQueueSpan(search, span);
+    const checked = await (laterRecord ? checking.catch(unlessOutOfReach) : checking);
+    if (!checked) continue;
     steps.push(
       ...checked.steps.map((step) => ({ ...step, fall: step.before.sequences.count - step.after.sequences.count })),
     );

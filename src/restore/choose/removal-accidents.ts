@@ -14,7 +14,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { onlyPublishes } from "../../repository/restores/restore-records.ts";
 import type { Removal } from "../../repository/snapshots/finding.ts";
 import { backupsUpTo, snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
-import { keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, readableSnapshots, unlessOutOfReach } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isOtherBranch } from "../../repository/snapshots/stream-record.ts";
 import { plainState, type StreamState } from "../../source/stream-state.ts";
@@ -36,6 +36,9 @@ export interface RemovalAccidents {
 /**
  * The removals that backups have recorded, and those that the next backup would. `losses`: the stream's open ones.
  * `isListed`: nobody needs the states.
+ *
+ * An older backup that cannot be read stays among the states. Only the undo that needs it then fails, and not that of
+ * another loss.
  */
 export async function removalAccidents(
   search: Search,
@@ -63,12 +66,12 @@ export async function removalAccidents(
   const removal = all.findLast(({ lowered }) => lowered);
   const start = removal && (await entryBefore(search, last, removal));
   if (!removal?.lowered || !start) return { unexplained };
-  const span = async () => ({
-    entry: start,
-    record: await search.repository.readRecord(start.record),
-    later: await look(),
-  });
-  const [first = plainState(start), ...later] = isListed ? [] : await statesSince(search, await span(), last);
+  const readStates = async (): Promise<readonly StreamState[]> => {
+    const span = { entry: start, record: await search.repository.readRecord(start.record), later: await look() };
+    return await statesSince(search, span, last);
+  };
+  const states = isListed ? undefined : await readStates().catch(unlessOutOfReach);
+  const [first = plainState(start), ...later] = states ?? [];
   const expiry = start.takenAt < removal.recordAt ? [expiryWarning(removal.count)] : [];
   const lowered = {
     ...accident("messages-lost", start, [{ ...first, warnings: [...(first.warnings ?? []), ...expiry] }, ...later]),
@@ -83,9 +86,9 @@ export async function removalAccidents(
 /** Earlier releases recorded only that a limit was lowered, and not what it has removed. */
 async function findUnrecordedLowering(search: Search, stream: StreamEntry, backupAt: string, later: LaterStream) {
   const entry = await entryAt(search, stream, backupAt);
-  if (!entry) return [];
-  const start = { entry, record: await search.repository.readRecord(entry.record) };
-  const removals = await findSince(search, start, entry, later);
+  const record = entry && (await search.repository.readRecord(entry.record).catch(unlessOutOfReach));
+  if (!entry || !record) return [];
+  const removals = await findSince(search, { entry, record }, entry, later);
   return removals.filter(({ lowered }) => lowered);
 }
 
@@ -157,8 +160,9 @@ async function findBackupWith(search: Search, last: StreamEntry, removal: Remova
   const entry = await entryBefore(search, last, removal);
   if (removal.isUnsaved) return { entry, lacking: 0 };
   if (!entry || entry.takenAt === followedAt) return { entry, lacking: entry ? 0 : count };
-  const [older, newest] = await Promise.all([entry, last].map(({ record }) => search.repository.readRecord(record)));
-  if (!older || !newest || isOtherBranch(older, newest)) return { lacking: count };
+  const older = await search.repository.readRecord(entry.record).catch(unlessOutOfReach);
+  if (!older) return { entry, lacking: 0 };
+  if (isOtherBranch(older, await search.repository.readRecord(last.record))) return { lacking: count };
   return { entry, lacking: Math.min(count, removedSequences(removal).difference(older.live).count) };
 }
 
@@ -188,14 +192,16 @@ async function backupsAfter(repository: Repository, start: StreamEntry, last: St
     const entry = streams.find((one) => keyOf(one) === keyOf(start) && one.takenAt > start.takenAt);
     if (entry && entry.takenAt < last.takenAt) entries.set(pieceLocationKey(entry.record), entry);
   }
-  const sequencesOf = async ({ record }: StreamEntry) => (await repository.readRecord(record)).live;
+  const sequencesOf = async ({ record }: StreamEntry) =>
+    (await repository.readRecord(record).catch(unlessOutOfReach))?.live;
   const between = [...entries.values()];
   const needed: StreamState[] = [];
-  let covered = await sequencesOf(start);
+  let covered = (await sequencesOf(start)) ?? new SequenceRanges();
   for (const [at, entry] of between.entries()) {
     const own = await sequencesOf(entry);
-    if (own.difference(covered).difference(await sequencesOf(between[at + 1] ?? last)).count === 0) continue;
-    covered = covered.union(own);
+    const next = (await sequencesOf(between[at + 1] ?? last)) ?? new SequenceRanges();
+    if (own?.difference(covered).difference(next).count === 0) continue;
+    if (own) covered = covered.union(own);
     needed.push(plainState(entry));
   }
   return needed;

@@ -6,7 +6,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
 import type { RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
 import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
-import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, readUndamaged, unlessOutOfReach } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type StreamState, statesAt } from "../../source/choose-state.ts";
 import { plainState } from "../../source/stream-state.ts";
@@ -42,7 +42,10 @@ export async function snapshotOf(
   return { record, entry: followed ? { ...last, ...own, takenAt: followed.since } : last };
 }
 
-/** The distinct backups of a stream in the last `maxSnapshots` snapshots. It starts with the one that `last` builds on. */
+/**
+ * The distinct backups of a stream in the last `maxSnapshots` snapshots. It starts with the one that `last` builds on.
+ * An older one that cannot be read is left out, like an expired one, so that it blocks no undo from an intact backup.
+ */
 export async function* backupsNewestFirst(
   search: Pick<Search, "repository">,
   last: StreamEntry,
@@ -55,7 +58,9 @@ export async function* backupsNewestFirst(
   for (const name of names.slice(-maxSnapshots).reverse()) {
     const entry = (await readUndamaged(repository, name))?.streams.find((stream) => keyOf(stream) === keyOf(last));
     if (!entry || entry.takenAt >= later.entry.takenAt || isDeepStrictEqual(entry.record, later.entry.record)) continue;
-    later = { entry, record: await repository.readRecord(entry.record) };
+    const record = await repository.readRecord(entry.record).catch(unlessOutOfReach);
+    if (!record) continue;
+    later = { entry, record };
     yield later;
   }
 }

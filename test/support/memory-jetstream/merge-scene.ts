@@ -40,17 +40,22 @@ export const letTimePass = (): Promise<void> => sleep(2);
 export class MergeScene {
   readonly server: MemoryJetStream;
   readonly name: string;
-  readonly repository: Repository;
+  repository: Repository;
   /** The store denies writes to the objects whose names match. */
   deniedWrites: RegExp | undefined;
   /** The store fails to read the objects whose names match. */
   deniedReads: RegExp | undefined;
+  readonly #store = new MemoryStore(emptyStore);
   #published = 0;
 
   constructor(config: Partial<StreamConfig> = {}, version?: string) {
     this.server = new MemoryJetStream(version);
     this.name = this.server.create({ name: "ORDERS", subjects: ["orders.>"], ...config }).config.name;
-    const store = new MemoryStore(emptyStore);
+    this.repository = this.#open();
+  }
+
+  #open(): Repository {
+    const store = this.#store;
     const put = async (name: string, bytes: Uint8Array): Promise<void> => {
       if (this.deniedWrites?.test(name)) throw new RelightError("STORE_DENIED", `cannot write ${name}`);
       await store.put(name, bytes);
@@ -59,7 +64,13 @@ export class MergeScene {
       if (this.deniedReads?.test(name)) throw new RelightError("STORE_DENIED", `cannot read ${name}`);
       return await store.get(name, range);
     };
-    this.repository = emptyRepository.through(changedStore(store, { get, put }));
+    return emptyRepository.through(changedStore(store, { get, put }));
+  }
+
+  /** Deletes objects from the store, and opens the repository again, so that no cache has them. */
+  async loseObjects(names: Iterable<string>): Promise<void> {
+    for (const name of names) await this.#store.delete(name);
+    this.repository = this.#open();
   }
 
   get stream(): MemoryStream {
