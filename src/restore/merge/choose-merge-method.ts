@@ -11,7 +11,7 @@ import { copiesAhead, streamRefusal } from "./append/append-checks.ts";
 import type { AppendCase, PlannedAppend } from "./append/plan-append.ts";
 import type { LiveHistory } from "./live-history.ts";
 import { spanOf } from "./merge-summary.ts";
-import type { PlannedMerge } from "./planned-merge.ts";
+import { type PlannedMerge, withPlan } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
 import { lateAckWarnings } from "./renumbered-jobs.ts";
 
@@ -131,11 +131,6 @@ export function withAppendOffer(error: unknown, { merge }: RestorePlan): unknown
   const hint = hintWith`${hintOf(error)} ${appendOffer}`;
   return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
 }
-
-const withPlan = (swap: PlannedMerge, plan: RestorePlan): PlannedMerge => ({
-  ...swap,
-  prepared: { ...swap.prepared, plan },
-});
 
 function appendPlan(plan: RestorePlan, append: PlannedAppend, live: LiveHistory, choices: Choices): RestorePlan {
   const { sequences, consumers, removed, comingBack, bytes } = append;

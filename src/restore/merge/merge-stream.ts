@@ -16,7 +16,7 @@ import type { SwapJob } from "../swap/swap-job.ts";
 import type { Change, SwapOrder } from "../swap/swap-order.ts";
 import { lostPosition } from "./lost-positions.ts";
 import { MergedContent } from "./merged-content.ts";
-import { awaySince, type PlannedMerge } from "./planned-merge.ts";
+import { awaySince, type PlannedMerge, withPlan } from "./planned-merge.ts";
 import { guardedSequences } from "./renumbered-jobs.ts";
 import { swapSummary } from "./swap-summary.ts";
 
@@ -134,7 +134,7 @@ async function replanAndCheck(request: MergeRequest, previous: PlannedMerge, cha
   if (!previous.live || planned.work !== "swap") return planned;
   // A blocked stream is planned from the previous plan's configuration, which already has the changes of settings.
   const plan = { ...planned.prepared.plan, changes: previous.prepared.plan.changes };
-  return { ...planned, prepared: { ...planned.prepared, plan } };
+  return withPlan(planned, plan);
 }
 
 interface FinishedSwap {

@@ -29,7 +29,7 @@ import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts"
 import type { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, purgedUnseen, spanOf, summaryOf, withMoveDuplicates } from "./merge-summary.ts";
 import { planForMissed } from "./missed-plan.ts";
-import type { PlannedMerge } from "./planned-merge.ts";
+import { type PlannedMerge, withPlan } from "./planned-merge.ts";
 import { readMerge } from "./read-merge.ts";
 import { blockRefusals, unreadRefusals, withSuccessorHint } from "./swap-checks.ts";
 
@@ -60,17 +60,14 @@ export async function planMerge(
     const withTimers = chosen.append ? withAppendedTimersWarning(chosen) : chosen;
     const planned = options.dryRun ? withEarlierLossWarning(withTimers, facts) : withTimers;
     if (!options.missed || order.unfinished) return planned;
-    return {
-      ...planned,
-      prepared: { ...planned.prepared, plan: planForMissed(planned.prepared.plan, options.missed) },
-    };
+    return withPlan(planned, planForMissed(planned.prepared.plan, options.missed));
   };
   return await retry(options, patience, planOnce, isTransient);
 }
 
 function withAppendedTimersWarning(planned: PlannedMerge): PlannedMerge {
   const plan = withEarlyDeliveryWarning(planned.prepared.plan, timersLostInAppend(planned.merge));
-  return { ...planned, prepared: { ...planned.prepared, plan } };
+  return withPlan(planned, plan);
 }
 
 /** A dry run has no summary to name the losses before a chosen snapshot, which the merge does not read. */
@@ -79,7 +76,7 @@ function withEarlierLossWarning(planned: PlannedMerge, { backups, inputs }: Merg
   const isOfSnapshot = repositoryStates(backups).some(({ chosenSnapshot }) => chosenSnapshot);
   if (!isOfSnapshot || !inputs.some(({ description }) => description.earlierLoss)) return planned;
   const warning = `this merge will not restore messages that were lost before its backup. To list open losses: ${shellCommand`relight undo`}`;
-  return { ...planned, prepared: { ...planned.prepared, plan: { ...plan, warnings: [...plan.warnings, warning] } } };
+  return withPlan(planned, { ...plan, warnings: [...plan.warnings, warning] });
 }
 
 /** What the stream will contain, before the restore of that content is planned. */

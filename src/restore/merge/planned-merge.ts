@@ -7,6 +7,7 @@ import { RepositorySource } from "../../source/repository-source.ts";
 import type { BegunSwap, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { PlannedAppend } from "./append/plan-append.ts";
 import type { ConsumerNote } from "./consumers/unverified-consumers.ts";
 import type { MergeDecision } from "./decide-merge.ts";
@@ -65,3 +66,8 @@ export const needsCheck = ({ live, backups, unfinished, merge }: PlannedMerge): 
   live !== undefined ||
   backups.length + (unfinished?.saved.length ?? 0) > 1 ||
   merge.returning.count < merge.older.sequences.count;
+
+export const withPlan = (planned: PlannedMerge, plan: RestorePlan): PlannedMerge => ({
+  ...planned,
+  prepared: { ...planned.prepared, plan },
+});

@@ -22,7 +22,7 @@ import type { MergeRequest } from "./merge-stream.ts";
 import { MergedContent } from "./merged-content.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import { planMerge } from "./plan-merge.ts";
-import type { PlannedMerge } from "./planned-merge.ts";
+import { type PlannedMerge, withPlan } from "./planned-merge.ts";
 import type { MergedOrigin, Relatives } from "./relatives.ts";
 import { guardedSequences } from "./renumbered-jobs.ts";
 
@@ -284,7 +284,7 @@ export class RelatedMerges {
     if (planned.work !== "swap" || planned.prepared.plan.action === "refuse") return planned;
     const first = member.copies.filter((copy) => this.#goesFirst(copy));
     const { plan } = new MergedCopies(this.#session.api, withoutCopies(planned, namesOf(first)));
-    return { ...planned, prepared: { ...planned.prepared, plan } };
+    return withPlan(planned, plan);
   }
 
   async #takeCopiesAway(member: Member, isReady: (stream: string) => boolean): Promise<Member[]> {
