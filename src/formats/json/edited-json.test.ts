@@ -21,6 +21,7 @@ describe("JSON that people have edited", () => {
       Buffer.from(mark + text, "utf16le"),
       utf16be(text),
       utf16be(mark + text),
+      Buffer.from(text.replaceAll(": ", ":\u00a0")),
     ]) {
       assert.deepEqual(read(bytes), value, bytes.subarray(0, 8).toString("hex"));
     }

@@ -1,3 +1,5 @@
+// `jsonc-parser` would reject the no-break spaces that pasted text has, and needs as much code for the bounds and messages.
+
 /** Why and where a text is not valid JSON. */
 export class JsonFault extends Error {
   readonly line: number;
