@@ -107,7 +107,13 @@ export class Servers implements AsyncDisposable {
     await Promise.all(stopped.map((node) => node.launch()));
     this.#stopped = [];
     this.#lastRestarted = stopped;
-    await this.#ready();
+    await this.#ready().catch(async (error: unknown) => {
+      // A 2.10 server sometimes stays outside a Raft group after its start, also where Relight has never written.
+      const isStuck = /group node unhealthy|the meta group has/.test(`${error}`);
+      if (!isStuck || !this.#nodes.some(({ version }) => version.startsWith("2.10."))) throw error;
+      await Promise.all(stopped.map((node) => node.restart()));
+      await this.#ready();
+    });
   }
 
   async loseDisks(pick: number | "all"): Promise<void> {
