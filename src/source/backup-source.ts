@@ -7,6 +7,7 @@ import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import type { FormerConsumer } from "../repository/snapshots/stream-record.ts";
 import type { Tail } from "./tail/stream-start.ts";
 
 /**
@@ -74,6 +75,10 @@ export interface BackupDescription {
   readonly lastDelivered?: ReadonlyMap<string, number> | undefined;
   /** The consumers that had pending messages whose redelivery times and delivery counts the backup lacks. */
   readonly lostTimers?: readonly string[] | undefined;
+  /** The lost positions of the consumers that had skipped messages by then. */
+  readonly skipping?: readonly FormerConsumer[] | undefined;
+  /** Of a merge: those that it brings back from before the stream's sequences were reset. */
+  readonly restoredSkipping?: readonly FormerConsumer[] | undefined;
   /** Set if the operator chose where the restore starts. The other fields then describe only the messages from there on. */
   readonly tail?: Tail | undefined;
   /** Set if the backup is an archive that a server may get unchanged. */

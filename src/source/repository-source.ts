@@ -15,6 +15,7 @@ import type { Repository } from "../repository/repository.ts";
 import { countUnrecordedAcks, storedState } from "../repository/snapshots/carried-state.ts";
 import { isDamage, keyOf, unlessDamaged } from "../repository/snapshots/latest-entries.ts";
 import { slicesOf } from "../repository/snapshots/segment-outline.ts";
+import { hasSkipped } from "../repository/snapshots/skipped-positions.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import type { StoredConsumer, StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { countText } from "../text/text.ts";
@@ -162,6 +163,7 @@ export class RepositorySource implements BackupSource {
       warnings: restoreWarnings(this.state, reader),
       earlierLoss: earlierLossWarning(this.state),
       lastDelivered: new Map(record.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
+      skipping: record.former?.filter(hasSkipped),
       lostTimers: redelivering.map(({ name }) => name),
       inexact: [...consumersOfMoment(this.state, reader), ...redelivering, ...consumersAhead(reader)],
     };

@@ -170,6 +170,55 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12")) {
       assert.deepEqual(Object.keys(await readStatus(0)), ["consumer DELETED"]);
     });
 
+    it("CU-18: keeps that warning if the stream is lost and restored, and its undo still delivers them", async () => {
+      const streams = ["CREATED", "REPLACED", "UNDONE", "MERGED", "RENUMBERED"];
+      const recreate = async (name: string): Promise<void> => {
+        await jsRequest(stage.nc, `STREAM.DELETE.${name}`);
+        await stage.create(name);
+        await setConsumer(name, {});
+        await stage.publish(`${name}.eu`, "new", 2);
+        await work(name, 2);
+      };
+      for (const name of streams) {
+        await stage.create(name);
+        await setConsumer(name, {});
+        await stage.publish(`${name}.eu`, "first", 4);
+        await work(name, 4);
+      }
+      await stage.expect(0, "backup");
+      await recreate("RENUMBERED");
+      await stage.expect(16, "backup");
+      const skipped = new Map<string, readonly string[]>();
+      for (const name of streams) {
+        await jsRequest(stage.nc, `CONSUMER.DELETE.${name}.ship`);
+        skipped.set(name, await stage.publish(`${name}.eu`, "skipped", 3));
+        await setConsumer(name, { deliver_policy: "new" });
+      }
+      await stage.expect(0, "backup");
+      for (const name of ["CREATED", "UNDONE"]) await jsRequest(stage.nc, `STREAM.DELETE.${name}`);
+      await recreate("MERGED");
+      await stage.expect(16, "backup");
+
+      await stage.expect(0, "restore", "latest", "CREATED");
+      await stage.withoutWaiting("restore", "latest", "REPLACED", "--if-exists", "replace", "--yes");
+      for (const name of ["UNDONE", "MERGED", "RENUMBERED"]) await stage.withoutWaiting("undo", name, "--yes");
+      await stage.expect(0, "backup");
+      assert.deepEqual(
+        Object.keys(await readStatus(3)).sort(),
+        streams.map((name) => `skipped-messages ${name}`).sort(),
+      );
+      for (const name of streams) {
+        await stage.withoutWaiting("undo", name, "--consumer", "ship", "--yes");
+        const shipped: string[] = [];
+        await eventually(async () => {
+          shipped.push(...(await drain(name)));
+          for (const text of skipped.get(name) ?? []) assert.ok(shipped.includes(text), `${name} lacks ${text}`);
+        });
+      }
+      await stage.expect(0, "backup");
+      assert.deepEqual(await readStatus(0), {});
+    });
+
     it("CU-17: restored messages reach a consumer whose filter was narrow in a backup after the loss", async () => {
       await stage.create("ORDERS");
       await setConsumer("ORDERS", { filter_subject: "ORDERS.*" });

@@ -7,6 +7,7 @@ import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { hasConsumerExpired } from "../../repository/losses/consumer-accident.ts";
 import { isRemembered } from "../../repository/losses/open-findings.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
+import { hasSkipped, renumberPositions } from "../../repository/snapshots/skipped-positions.ts";
 import type { ConsumerStart, FormerConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { dayMs } from "../../time/duration.ts";
 import {
@@ -31,7 +32,10 @@ export interface ConsumersBefore {
   /** When a run last saw the stream like that; RFC 3339. */
   readonly takenAt: string;
   /** The restores of the stream since then, oldest first. */
-  readonly restores: readonly Pick<RestoreRecord, "at" | "action" | "returned" | "renumbered" | "movedConsumers">[];
+  readonly restores: readonly Pick<
+    RestoreRecord,
+    "at" | "action" | "returned" | "renumbered" | "movedConsumers" | "skipping"
+  >[];
 }
 
 /** The stream as it is now. */
@@ -90,7 +94,12 @@ export function formerConsumers(before: ConsumersBefore | undefined, now: Consum
   // The server makes and deletes these with the sessions, and one that came back alone would never be read.
   if (isMqttStream(now.config.name)) return [];
   const live = new Map(now.consumers.filter(isOfApplication).map((one) => [one.name, one]));
-  const remembered = before ? stillValid(before, now).map((one) => withSuccessor(one, live.get(one.name))) : [];
+  const valid = before ? stillValid(before, now) : [];
+  // A consumer that a restore has set back before the skipped messages gets them anyway.
+  const carried = (before ? skipsAfterRestores(before) : []).filter(
+    (one) => (live.get(one.name)?.delivered.stream_seq ?? 0) > one.position && !valid.some(isSameEntry(one)),
+  );
+  const remembered = [...carried, ...valid].map((one) => withSuccessor(one, live.get(one.name)));
   const lost = (before?.record.consumers ?? []).filter(isOfApplication).flatMap((old) => {
     const successor = live.get(old.name);
     const cause = before && causeOf(old, successor, before, now);
@@ -199,6 +208,25 @@ export function stillValid(
     if (cause === "ahead") return restores.length === 0 || keepsSequences(before, now);
     return keepsSequences(before, now) && isRemembered(foundAt, now.at);
   });
+}
+
+const isSameEntry =
+  ({ name, foundAt }: FormerConsumer) =>
+  (other: FormerConsumer): boolean =>
+    other.name === name && other.foundAt === foundAt;
+
+/** The skips that the restores since the last backup have brought back or renumbered. */
+function skipsAfterRestores({ record, restores }: ConsumersBefore): readonly FormerConsumer[] {
+  if (!restores.some(({ skipping, renumbered }) => skipping ?? renumbered)) return [];
+  let skips: readonly FormerConsumer[] = record.former?.filter(hasSkipped) ?? [];
+  for (const { action, renumbered, skipping = [], movedConsumers = [] } of restores) {
+    const { first = 0, by = 0 } = renumbered ?? {};
+    const kept =
+      action === "create" || action === "replace" ? [] : skips.filter((one) => !skipping.some(isSameEntry(one)));
+    const moved = renumberPositions(kept, (sequence) => (sequence < first ? sequence : sequence + by));
+    skips = [...skipping, ...moved].filter(({ name }) => !movedConsumers.includes(name));
+  }
+  return skips;
 }
 
 function causeOf(

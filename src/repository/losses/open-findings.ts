@@ -33,10 +33,12 @@ function hasAged(finding: Finding, now: string): boolean {
 }
 
 function ends(restore: RestoreRecord, finding: Finding): boolean {
-  const { action, backups, movedConsumers = [], removals = [], renumbered } = restore;
+  const { action, backups, movedConsumers = [], removals = [], skipping = [], renumbered } = restore;
   switch (finding.kind) {
     case "consumer":
-      return movedConsumers.includes(finding.consumer) || action === "create" || action === "replace" || !!renumbered;
+      if (movedConsumers.includes(finding.consumer)) return true;
+      if (action === "create" || action === "replace") return !skipping.some(({ name }) => name === finding.consumer);
+      return renumbered !== undefined && !finding.skipped;
     case "restart":
       return undoesRestart(restore, { takenAt: finding.backupAt, pinnedAt: finding.seenAt });
     case "uncompared":

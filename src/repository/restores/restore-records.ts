@@ -16,6 +16,7 @@ import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable, keyOf, lastRuns, mergeEntries } from "../snapshots/latest-entries.ts";
 import { isReleased, readReleases } from "../snapshots/releases.ts";
 import { observedAt, type Presence, type StreamEntry, wasMissing, wasPresent } from "../snapshots/snapshot.ts";
+import type { FormerConsumer } from "../snapshots/stream-record.ts";
 import { isInFuture } from "../snapshots/times.ts";
 import type { Appended } from "./appended.ts";
 import { undoneBy } from "./undone-by.ts";
@@ -108,6 +109,8 @@ export interface RestoredStream {
   readonly deletedKeys?: number | undefined;
   /** The consumers that were reset to an earlier position. */
   readonly movedConsumers?: readonly string[] | undefined;
+  /** The lost positions of the consumers that were restored where they had skipped messages. */
+  readonly skipping?: readonly FormerConsumer[] | undefined;
   readonly delivered?: Delivery | undefined;
   /** The `backupAt` of each `Removal` that was restored. */
   readonly removals?: readonly string[] | undefined;

@@ -222,7 +222,10 @@ function toRecord(logged: LoggedStream, target: RecordTarget, sourceSite: string
   const isSameAccount = sourceAccount === target.account;
   const backups = isSameAccount ? restored.backups : [];
   const origin = isSameAccount ? {} : { fromAccount: sourceAccount, fromAccountBackups: restored.backups };
-  const record = { ...restored, ...target, ...origin };
+  // Another stream's entries name backups that the target does not have.
+  const isOwnStream = isSameAccount && sourceSite === undefined && restored.copyOf === undefined;
+  const skipping = isOwnStream && restored.skipping?.length ? restored.skipping : undefined;
+  const record = { ...restored, ...target, ...origin, skipping };
   const compared = comparedInTarget ?? restored.compared;
   if (sourceSite === undefined) return { ...record, backups: [...backups, ...saved], compared, fromSite: undefined };
   const fromSite = { id: sourceSite, backups, compared: restored.compared };

@@ -9,7 +9,7 @@ import type { LoggedStream } from "./restore-log.ts";
 
 /** What a creation or a replacement did, for the repository. Pure. */
 export function restoredStream(
-  { source, options }: PreparedRestore,
+  { source, options, backup }: PreparedRestore,
   { plan, info, safetySnapshot }: ExecutedRestore,
 ): LoggedStream {
   const stored = source instanceof RepositorySource ? source : undefined;
@@ -23,6 +23,7 @@ export function restoredStream(
     backups: source.whole?.stream === plan.stream && options.cut === undefined ? [source.whole.takenAt] : [],
     isOfLatest: stored && options.cut === undefined && stored.firstSequence === 0 ? stored.state.isLatest : undefined,
     safety: safetySnapshot,
+    skipping: backup.skipping,
     backupsOf: stored?.state.entry.account,
   };
 }

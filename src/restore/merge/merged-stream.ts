@@ -40,7 +40,7 @@ export async function lacksOnlyExpired(
 
 /** What a merge did, for the repository. */
 export function mergedStream(
-  { backups, prepared, effect, append, reset, moved }: PlannedMerge,
+  { backups, prepared, effect, append, reset, moved, merged, live }: PlannedMerge,
   done: MergeEnd,
   journal: Pick<SwapJournal, "savedTimes">,
   { cut, bucket, missed, removals, consumer }: Choices,
@@ -53,6 +53,7 @@ export function mergedStream(
   // Listing a backup as restored in full resolves the loss that followed it.
   const isPartial = cut || missed || bucket?.keys?.length || isOfConsumers || countDisplaced(prepared.plan) > 0;
   const whole = isPartial ? [] : backups.flatMap(({ whole }) => whole ?? []);
+  const { restoredSkipping = [], skipping = [] } = merged.description;
   return {
     stream,
     // Without work, it records an append that was killed at its end. Like an append, a reset changes no earlier message.
@@ -61,6 +62,7 @@ export function mergedStream(
     appended: done.appended,
     source: backups[0] && !isOfConsumers ? sourceText(backups[0], stream) : undefined,
     movedConsumers: moved?.moves.map(({ name }) => name) ?? inPlace,
+    skipping: append || isIdle || isOfConsumers ? undefined : [...restoredSkipping, ...(live ? [] : skipping)],
     delivered: missed && { consumer: missed.consumer, ranges: missed.ranges, from: missed.from },
     removals: isPartial ? undefined : removals,
     backups: whole.map(({ takenAt }) => takenAt),

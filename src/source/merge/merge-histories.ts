@@ -8,6 +8,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
+import { renumberPositions } from "../../repository/snapshots/skipped-positions.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
 import { type Alignment, type AlignOptions, align } from "./align.ts";
@@ -175,6 +176,9 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     last_ts: lastTime,
     bytes: bytesOf(older, returning.count) + bytesOf(newer, newer.sequences.count),
   };
+  // A stream that continues the older one has its own entries, unless an undo or a release has ended them.
+  const { skipping = [], restoredSkipping = [] } = older.description;
+  const returningSkips = [...restoredSkipping, ...(alignment.relation === "continued" ? [] : skipping)];
   const description: BackupDescription = {
     config: withoutAside(newer.description.config),
     created: newer.description.created ?? older.description.created,
@@ -185,6 +189,8 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     warnings: warningsOfMessages(older),
     inexact: [],
     lostTimers,
+    skipping: renumberPositions(newer.description.skipping ?? [], (sequence) => alignment.newer.place(sequence)),
+    restoredSkipping: renumberPositions(returningSkips, (sequence) => alignment.older.place(sequence)),
     tail: older.description.tail,
     storedBy: laterBound(older.description.storedBy, newer.description.storedBy),
   };
