@@ -20,8 +20,8 @@ export interface ListedAccident extends Accident {
 }
 
 /** The flags of each account. A single account needs none. */
-export const contextFlags = ({ parts: { relight } }: Installation): string[][] =>
-  relight.places.map((place) => (relight.places.length > 1 ? ["--context", relight.contextOf(place)] : []));
+export const contextFlags = ({ parts: { relight } }: Installation, places = relight.places): string[][] =>
+  places.map((place) => (relight.places.length > 1 ? ["--context", relight.contextOf(place)] : []));
 
 export async function listAccidents(installation: Installation): Promise<ListedAccident[]> {
   const listed: ListedAccident[] = [];

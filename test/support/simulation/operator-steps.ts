@@ -49,13 +49,15 @@ export async function recover(
   }
   let firstCommands = await guideCommands(installation, { via, stream });
   const attempts = new Map<string, number>();
+  // While the last backup is damaged, a restore cannot close a loss. The round's backup repairs it.
+  const maxAttempts = installation.has("lost-packs") ? 2 : 1;
   for (let round = 0; round < maxRounds; round++) {
-    const alarms = (await openAlarms(installation)).filter(({ id }) => (attempts.get(id) ?? 0) < 1);
+    const alarms = (await openAlarms(installation)).filter(({ id }) => (attempts.get(id) ?? 0) < maxAttempts);
     const commands =
       firstCommands.length > 0
         ? firstCommands
         : alarms.flatMap(({ cure }) => printedCommands(cure).filter(isRecovery).slice(0, 1));
-    if (firstCommands.length === 0) for (const { id } of alarms) attempts.set(id, 1);
+    if (firstCommands.length === 0) for (const { id } of alarms) attempts.set(id, (attempts.get(id) ?? 0) + 1);
     // A command's own backup has found the conflict. The history's next backup answers it.
     if (commands.length === 0 && alarms.some(({ kind }) => kind === "site")) return await backUp(installation);
     if (commands.length === 0) break;
@@ -130,9 +132,19 @@ async function guideCommands(
   { via, stream }: { readonly via: Of<"recover">["via"]; readonly stream: string | undefined },
 ): Promise<Command[]> {
   const { relight } = installation.parts;
-  const contexts = contextFlags(installation);
   if (via === "alarms" || via === "web" || (!installation.isDisturbed && via !== "undo")) return [];
-  if (via === "merge") return contexts.map((context) => ["restore", "latest", "--if-exists", "merge", ...context]);
+  if (via === "merge") {
+    // A domain without backups would get those of the account's other domain.
+    const backedUp = [...installation.ledgers].filter(([key]) => installation.lastBackupOf(key));
+    const places = relight.places.filter((place) => backedUp.some(([, { spec }]) => spec.place === place));
+    return contextFlags(installation, places).map((context) => [
+      "restore",
+      "latest",
+      "--if-exists",
+      "merge",
+      ...context,
+    ]);
+  }
   if (via === "snapshot") return await mergesOfFirstLosses(installation);
   if (via === "partial-merge") {
     const damaged = [...installation.ledgers.values()].filter((ledger) =>
@@ -212,7 +224,14 @@ export async function checkConsumers(installation: Installation): Promise<void> 
       // With a postponed job, one pull of 1,000 would reach `max_ack_pending`, and the server would not end it.
       for (const count of [500, 500]) await playApplicationStep(installation, { do: "work", stream: key, pick, count });
     }
-    installation.report(ledger.judgeSkipped(), key);
+    const skipped = ledger.judgeSkipped();
+    // An agent's backup can see what a restart did to an in-memory consumer before the oracle knows of that backup.
+    const isWarned = async (): Promise<boolean> =>
+      (await readStatus(installation)).alarms.some(
+        ({ kind, account, stream }) => kind === "skipped-messages" && installation.keyOf(account, stream) === key,
+      );
+    if (skipped.length > 0 && installation.has("dropped-backlog", key) && (await isWarned())) continue;
+    installation.report(skipped, key);
   }
 }
 
@@ -364,9 +383,11 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
     const message = streams.find(({ stream }) => stream === spec.name)?.error?.message ?? "";
     const origin = streamKey({ place: spec.place, name: spec.origin ?? "" });
     const isCorrupt = (text = ""): boolean => text.includes(`"${spec.name}" is corrupt: its message count exceeds`);
-    if (isCorrupt(message) || isCorrupt(summary.error?.message)) installation.note("corrupt-mirror", key);
-    if (message.includes("would corrupt the mirror") && installation.has("revert", origin))
-      installation.note("mirror-of-reverted-origin", key);
+    const isAhead = message.includes("would corrupt the mirror");
+    const wasReset = installation.violations.some(({ code, text }) => code === "mirror-reset" && text.startsWith(key));
+    if (isCorrupt(message) || isCorrupt(summary.error?.message) || (isAhead && wasReset))
+      installation.note("corrupt-mirror", key);
+    if (isAhead && installation.has("revert", origin)) installation.note("mirror-of-reverted-origin", key);
     const isMisaligned = message.includes("renumbered on its own");
     if (spec.kind === "mirror" && isMisaligned && installation.countResets(origin) > 1)
       installation.note("mirror-of-twice-reset-origin", key);
