@@ -65,6 +65,7 @@ export interface MergeFacts {
     | "secondCopies"
     | "firstCreated"
     | "endBeforeLoss"
+    | "endBeforeMirrorGap"
     | "omitted"
     | "isByContent"
   >;

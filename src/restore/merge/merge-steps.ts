@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import { sequenceRange } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -81,6 +82,8 @@ export class MergeSteps {
   readonly taken: Extended["taken"][number][] = [];
   /** The last sequence of the first backup that has messages which the next one lacks. */
   endBeforeLoss: number | undefined;
+  /** The sequence before the first one that a mirror has skipped, if it has supplied later ones. */
+  endBeforeMirrorGap: number | undefined;
   /** The creation time in the first backup. */
   firstCreated: string | undefined;
   readonly warnings: string[] = [];
@@ -194,6 +197,8 @@ export class MergeSteps {
       staysWithin: step !== "last",
     });
     this.taken.push(...taken);
+    const skipped = sequenceRange(mergedSoFar.lastSequence + 1, older.lastSequence).difference(older.sequences);
+    if (skipped.count > 0) this.endBeforeMirrorGap ??= skipped.first - 1;
 
     const inherited = await this.#inheritedShifts(newer, options);
     const after = await this.#lastReservedSequence(older, newer, step, { ...options, inherited });

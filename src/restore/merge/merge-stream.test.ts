@@ -496,3 +496,23 @@ it("a merge that is planned again after new messages still lists its changes of 
   assert.deepEqual([result.status, scene.stream.config.max_age ?? 0], ["restored", 0]);
   assert.deepEqual(result.plan?.changes, ["max_age: removed"]);
 });
+
+it("counts the purged messages that a mirror has missed as unrecoverable, also before those that it has", async () => {
+  for (const [mirrored, unrecoverable] of [
+    [[3, 4, 5, 6], 0],
+    [[3], 3],
+    [[6], 3],
+    [[3, 6], 2],
+  ] as const) {
+    const scene = new MergeScene();
+    scene.publish(2);
+    await scene.backUp();
+    scene.publish(4);
+    const mirror = scene.server.create({ name: "COPY", mirror: { name: "ORDERS" } });
+    mirror.messages = scene.stream.messages.filter(({ seq }) => seq <= 2 || mirrored.some((kept) => kept === seq));
+    mirror.lastSequence = Math.max(...mirrored);
+    scene.stream.purge();
+    const { plan } = await scene.undo({ dryRun: true });
+    assert.deepEqual([plan?.merge?.returning.messages, plan?.merge?.inNoBackup], [2 + mirrored.length, unrecoverable]);
+  }
+});

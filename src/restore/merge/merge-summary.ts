@@ -79,7 +79,8 @@ export function summaryOf(
 
 /**
  * How many messages came after the backup, and went with the purge. Null where they may have gone in another way:
- * overwritten, acknowledged, expired, or deleted one by one. `endBeforeLoss`: set if later backups are merged too. Pure.
+ * overwritten, acknowledged, expired, or deleted one by one. `endBeforeLoss`: set if later backups or a mirror's later
+ * messages are merged too. Pure.
  */
 export function purgedUnseen(
   { older, alignment, returning }: Merge,

@@ -220,7 +220,10 @@ function summarize({ facts, target, outcome, additions, resultingStream }: Draft
   const { live, steps, difference } = facts;
   const fromCopies = countFromCopies(steps.taken, additions.returning);
   const consumed = outcome === "consumed" ? difference.returning.count : 0;
-  const inNoBackup = facts.canCountUnsaved ? purgedUnseen(additions, live, steps.endBeforeLoss) : null;
+  const [endBeforeLoss] = [steps.endBeforeLoss, steps.endBeforeMirrorGap]
+    .filter((end) => end !== undefined)
+    .sort((a, b) => a - b);
+  const inNoBackup = facts.canCountUnsaved ? purgedUnseen(additions, live, endBeforeLoss) : null;
   const consumerMoves = findConsumerMoves(facts);
   return withMoveDuplicates({
     ...summaryOf({ merge: additions, merged: resultingStream, live, fromCopies, consumed, inNoBackup }, target),
