@@ -234,3 +234,14 @@ test("a purge follows a slow run's backup although two others have seen the stre
   await finish();
   await assertState(scene, { latest: 5, lost: [40] });
 });
+
+test("the deletion of a stream is reported if only the slower of two runs has backed it up", async () => {
+  using scene = await BackupScene.start();
+  scene.server.create("NEW");
+  const finish = await startSlowBackup(scene, "commit");
+  scene.server.streams.delete("NEW");
+  await scene.backUp();
+  await finish();
+  assert.deepEqual(await scene.backUp(), ["APP/NEW vanished"]);
+  assert.equal(scene.entry("NEW").messages, 10);
+});

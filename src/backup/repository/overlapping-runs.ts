@@ -16,7 +16,7 @@ import {
   type RunEntry,
 } from "../../repository/snapshots/latest-entries.ts";
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
-import { readReleases } from "../../repository/snapshots/releases.ts";
+import { isReleased, readReleases } from "../../repository/snapshots/releases.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import { overlaps } from "../../repository/snapshots/shard-cover.ts";
 import {
@@ -82,10 +82,10 @@ export class OverlappingRuns {
       ...concurrentEntries(others, run.shard),
       ...uncommitted.map((entry) => ({ entry })),
     ];
-    const forks = [...Map.groupBy(candidates, ({ entry }) => keyOf(entry))].filter(
-      ([key, entries]) => run.known.has(key) && new Set(entries.map(versionOf)).size > 1,
-    );
-    if (forks.length === 0) return undefined;
+    const byStream = [...Map.groupBy(candidates, ({ entry }) => keyOf(entry))];
+    const forks = byStream.filter(([key, entries]) => run.known.has(key) && new Set(entries.map(versionOf)).size > 1);
+    const omitted = byStream.flatMap(([key, entries]) => (run.known.has(key) ? [] : entries));
+    if (forks.length + omitted.length === 0) return undefined;
 
     const after = forks.flatMap(([, entries]) => entries.map(({ entry }) => entry));
     const [restores, releases] = await Promise.all([
@@ -116,7 +116,20 @@ export class OverlappingRuns {
       losses.push(...joined.losses.map((loss) => ({ account: known.account, stream: known.stream, ...loss })));
       return true;
     };
-    if (!(await Array.fromAsync(readAhead(forks, 8, joinStream))).includes(true)) return undefined;
+    // A stream that was deleted right after its first backup is unknown to the other run. The next one reports it.
+    const adoptStream = async (candidate: RunEntry): Promise<boolean> => {
+      const { entry } = candidate;
+      const [backup] = [await this.#read(candidate)].flat();
+      const isFirstBackup = backup?.record.previous === null && entry.takenAt >= (candidate.run?.started ?? "");
+      if (!isFirstBackup || isReleased(releases, entry) || !(await run.canPin(entry))) return false;
+      streams.set(keyOf(entry), entry);
+      return true;
+    };
+    const changes = [
+      ...(await Array.fromAsync(readAhead(forks, 8, joinStream))),
+      ...(await Array.fromAsync(omitted, adoptStream)),
+    ];
+    if (!changes.includes(true)) return undefined;
 
     const { tool, server, site, serverIds, streamServers, raftGroups, siteRecord } = template;
     const snapshot = await run.commit({
