@@ -13,6 +13,7 @@ export const anyAsideSubject = "_RELIGHT.>";
 const stages = Object.keys(prefixes) as readonly AsideStage[];
 const sourceSuffix = "_relight_blocked";
 const markPrefix = "_RELIGHT.CREATING.";
+const maxAgePrefix = "_RELIGHT.MAX_AGE.";
 const sidePrefix = "_RELIGHT.KEPT.";
 /** Matches the subjects of {@link withSideSubject}. */
 export const sideSubjects = `${sidePrefix}>`;
@@ -33,13 +34,22 @@ export function asideStage({ subjects, sources }: StreamConfig): AsideStage | un
   return stages.find((stage) => subjects?.some((subject) => subject.startsWith(prefixes[stage])));
 }
 
-/** The configuration with its real subjects and sources. Pure. */
+/** Stops the expiry of a blocked stream's messages. A further subject keeps its `max_age`. Pure. */
+export function withoutExpiry(blocked: StreamConfig): StreamConfig {
+  const { name, subjects = [], max_age } = blocked;
+  if (!max_age || subjects.length === 0) return blocked;
+  return { ...blocked, max_age: 0, subjects: [...subjects, `${maxAgePrefix}${name}.${max_age}`] };
+}
+
+/** The configuration with its real subjects, sources and `max_age`. Pure. */
 export function withoutAside(config: StreamConfig): StreamConfig {
   const stage = asideStage(config);
   if (stage === undefined) return withoutSideSubject(config);
-  const subjects = config.subjects?.filter((subject) => !subject.startsWith(markPrefix));
+  const maxAgeSubject = config.subjects?.find((subject) => subject.startsWith(maxAgePrefix));
+  const maxAge = maxAgeSubject && { max_age: Number(maxAgeSubject.split(".").at(-1)) };
+  const subjects = config.subjects?.filter((subject) => !subject.startsWith(markPrefix) && subject !== maxAgeSubject);
   return renamed(
-    subjects ? { ...config, subjects } : config,
+    subjects ? { ...config, subjects, ...maxAge } : config,
     (subject) => (subject.startsWith(prefixes[stage]) ? subject.slice(prefixes[stage].length) : subject),
     (source) => (source.endsWith(sourceSuffix) ? source.slice(0, -sourceSuffix.length) : source),
   );

@@ -1,5 +1,6 @@
 import { hasCapacityLimits, limitNames, limitOf } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { followsLiveMessages } from "../../source/merge/merge-histories.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
@@ -110,7 +111,9 @@ class SwapPlanner {
 
   #buildOrder({ canGrow }: { readonly canGrow: boolean }): SwapOrder {
     const { planned, content } = this;
+    const liveConfig = planned.live && withoutAside(planned.live.info.config);
     return {
+      pausesExpiry: limitOf(liveConfig?.max_age) < limitOf(planned.config.max_age),
       work: planned.work,
       // Unlike a replacement, a merge keeps the live messages.
       keeps: true,

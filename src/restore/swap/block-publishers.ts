@@ -4,12 +4,13 @@ import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { mayBeClustered } from "../../jetstream/clustering.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { setAside, withoutAside } from "../../jetstream/set-aside-config.ts";
+import { setAside, withoutAside, withoutExpiry } from "../../jetstream/set-aside-config.ts";
 import type { Context } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
 import { isBlockable } from "./closed-config.ts";
 import { fetchLeaderInfo } from "./leader-info.ts";
 import { stillChanging } from "./swap-errors.ts";
+import type { SwapOrder } from "./swap-order.ts";
 
 /** How long in-flight messages may take to be stored. */
 const drainMs = 15_000;
@@ -20,10 +21,15 @@ const drainMs = 15_000;
  *
  * Throws SOURCE_CHANGED if the stream does not drain, and API errors. The stream may stay blocked in both cases.
  */
-export async function blockPublishers(context: Context, session: Session, { config }: StreamInfo): Promise<StreamInfo> {
+export async function blockPublishers(
+  context: Context,
+  session: Session,
+  { config }: StreamInfo,
+  { pausesExpiry }: Pick<SwapOrder, "pausesExpiry"> = {},
+): Promise<StreamInfo> {
   if (!isBlockable(config)) return await awaitDrained(context, session, config, 0);
   const blocked = setAside(withoutAside(config), "blocked");
-  await update(session, blocked);
+  await update(session, pausesExpiry ? withoutExpiry(blocked) : blocked);
   return await awaitDrained(context, session, config, await lastAccepted(session, blocked));
 }
 

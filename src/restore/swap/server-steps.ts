@@ -137,9 +137,11 @@ export class ServerSteps implements SwapSteps {
     await this.#listener?.beforeBlock(this.info ?? current);
     const at = clockOf(context).now();
     if (allOf(this.facts, "blocked").length === 0) context.onEvent?.({ kind: "blocking", stream: this.#stream });
-    const info = await blockPublishers(uncancelled(context), session, this.info ?? current).catch((error: unknown) => {
-      if (!this.order.mayGoUnblocked || !isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
-    });
+    const info = await blockPublishers(uncancelled(context), session, this.info ?? current, this.order).catch(
+      (error: unknown) => {
+        if (!this.order.mayGoUnblocked || !isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
+      },
+    );
     // Tight: no message can arrive. A mirror cannot be blocked, and the server may have refused the update.
     const isTight = info !== undefined && holderOf(info).stage === "blocked";
     this.facts.push({ kind: "blocked", stream: toStreamMark(info ?? current), isTight, info: info ?? current, at });

@@ -18,6 +18,8 @@ import type { Planned } from "./swap-facts.ts";
  * - A creation has `work: "create"` and no live stream.
  */
 export interface SwapOrder extends Pick<Planned, "work" | "keeps" | "isContinued" | "holdsUpTo"> {
+  /** The restored stream has a longer `max_age`, so the live one must not lose messages that the plan counts on. */
+  readonly pausesExpiry?: boolean | undefined;
   /** The journal entry from which another run can resume the swap after a crash. */
   readonly entry: BegunSwap;
   /** The live stream at planning time. Undefined if it did not exist. */
