@@ -46,6 +46,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["corrupt-mirror"],
   },
   {
+    cause: "in a cluster with 2.15 and a server before 2.14, the restore of a replicated mirror is refused",
+    codes: ["not-restored", "alarm-stays"],
+    after: ["mirror-in-mixed-cluster"],
+  },
+  {
     cause: "on 2.10, a server fails its health check after the restore of a replicated stream",
     codes: ["cannot-continue"],
     after: ["stopped-monitor"],

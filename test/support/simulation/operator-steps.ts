@@ -388,6 +388,7 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
     if (isCorrupt(message) || isCorrupt(summary.error?.message) || (isAhead && wasReset))
       installation.note("corrupt-mirror", key);
     if (isAhead && installation.has("revert", origin)) installation.note("mirror-of-reverted-origin", key);
+    if (message.includes("a replicated mirror can crash")) installation.note("mirror-in-mixed-cluster", key);
     const isMisaligned = message.includes("renumbered on its own");
     if (spec.kind === "mirror" && isMisaligned && installation.countResets(origin) > 1)
       installation.note("mirror-of-twice-reset-origin", key);

@@ -12,7 +12,7 @@ export function checkUnrecoverable(
 ): void {
   const report = (summary as { loss_report?: { back: Entries; in_no_backup: Entries } }).loss_report;
   // An agent takes backups that the ledgers do not know of.
-  if (!report || code !== 0 || installation.parts.agent) return;
+  if (!report || (code !== 0 && code !== 3) || installation.parts.agent) return;
   for (const key of planned) {
     const ledger = installation.ledgers.get(key);
     if (!ledger || !report.back.some(({ stream, count }) => stream === ledger.spec.name && count)) continue;
