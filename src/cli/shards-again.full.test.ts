@@ -37,7 +37,7 @@ describe("a restore in shards that follows an ended one", () => {
     await story.backUp();
     for (const name of names) await api.request(`STREAM.PURGE.${name}`, {});
     await story.backUp();
-    await exits(story, 0, "restore latest --shard 0/2");
+    await exits(story, 3, "restore latest --shard 0/2");
     for (const index of [0, 1]) await exits(story, 0, `restore latest --if-exists merge --yes --shard ${index}/2`);
     assert.deepEqual(await Array.fromAsync(names, async (name) => (await api.streamInfo(name)).state.messages), [1, 2]);
   });
