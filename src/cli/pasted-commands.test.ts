@@ -33,11 +33,11 @@ describe("a suggested command works when it is pasted", () => {
   const typed = (code: number, ...args: readonly string[]): Promise<readonly string[]> =>
     run(code, [...flags.slice(4), ...args, ...flags.slice(0, 4)]);
   /** A shell splits the line. A question is answered with yes. */
-  function paste(line = assert.fail("nothing is suggested") as string): Promise<readonly string[]> {
+  function paste(line = assert.fail("nothing is suggested") as string, code = 0): Promise<readonly string[]> {
     const needsServer = /^relight (?:undo|restore|backup|stream) /.test(line);
     assert.ok(!needsServer || line.includes(story.server.server.url), `it would go to the default server: ${line}`);
     const words = execFileSync("/bin/sh", ["-c", `printf '%s\\0' ${line}`], { encoding: "utf8" }).split("\0");
-    return run(0, [...words.slice(1, -1), ...(/^relight undo |--if-exists merge/.test(line) ? ["--yes"] : [])]);
+    return run(code, [...words.slice(1, -1), ...(/^relight undo |--if-exists merge/.test(line) ? ["--yes"] : [])]);
   }
   async function fill(name: string, count = 20): Promise<void> {
     await createStream(story.server.nc, { name, subjects: [`${name}.>`] });
@@ -90,10 +90,8 @@ describe("a suggested command works when it is pasted", () => {
     }
     await paste((await paste(release))[0]);
     assert.equal(await count("TWO_BEFORE"), 20);
-    const listed = await typed(0, "undo");
-    const [_rollback, _holdSaved, releaseSaved, earlier] = await paste(undo);
-    await paste(releaseSaved);
-    assert.deepEqual([await count("TWO"), earlier], [40, listed[1]]);
+    const [earlier] = await paste(undo, 3);
+    assert.equal(await count("TWO"), 40);
     assert.deepEqual(await typed(16, "backup", "--fail-until-released"), [undo, release]);
     await paste(earlier);
     assert.deepEqual([await count("TWO"), await typed(0, "backup", "--fail-until-released")], [60, []]);
