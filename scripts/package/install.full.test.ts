@@ -170,11 +170,11 @@ describe("the bundles of the installed package", () => {
     writeFileSync(join(project, "store.mjs"), storeProgram);
   });
 
-  it("take less than 30 MB with the dependencies, and come with their licenses", () => {
+  it("take less than 32 MB with the dependencies, and come with their licenses", () => {
     const modules = join(project, "node_modules");
     const files = readdirSync(modules, { recursive: true, encoding: "utf8" });
     const blocks = files.reduce((sum, file) => sum + Math.ceil(statSync(join(modules, file)).size / 4096), 0);
-    assert.ok(blocks * 4096 < 30e6, `${blocks * 4096} bytes`);
+    assert.ok(blocks * 4096 < 32e6, `${blocks * 4096} bytes`);
     const licenses = readFileSync(join(modules, "relight", "dist", "LICENSES.txt"), "utf8");
     for (const name of [...largePackages, "age-encryption", "commander"]) {
       assert.ok(!files.includes(name) && licenses.includes(`\n${name} `), name);

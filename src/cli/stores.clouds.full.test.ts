@@ -20,6 +20,7 @@ import { openStore } from "../repository/store/store-kinds.ts";
 
 const password = "correct horse battery staple";
 process.env.RELIGHT_PASSWORD = password;
+process.env.RELIGHT_TO_PASSWORD = password;
 
 async function relight(home: string, args: readonly string[], code = 0): Promise<RelightRun> {
   const run = await startRelight(home, args).ended;
@@ -101,7 +102,7 @@ describe("repositories in several clouds", () => {
     const byAgent = await azurite.makeBucket();
     gcs.use();
     azurite.use();
-    for (const address of [google, byHand, byAgent]) await run("init", "-r", address, "--no-encryption");
+    for (const address of [google, byHand, byAgent]) await run("init", "-r", address);
     useNoRealCloud();
     gcs.use();
     const azureCredentials = server.path("azure.txt");
@@ -118,7 +119,7 @@ describe("repositories in several clouds", () => {
     const configured = { RELIGHT_CONFIG: server.path("relight.yaml") };
     const verified = await pasteIntoShell(server.directory, `relight verify --read-data -r ${byAgent}`, configured);
     assert.equal(verified.code, 0, verified.stderr);
-    const copy = await story.open(await openStore(byHand, { azureCredentials }));
+    const copy = await Repository.open(await openStore(byHand, { azureCredentials }), { password });
     assert.equal((await story.restored({}, copy)).messages.length, 500);
   });
 });
@@ -168,7 +169,7 @@ describe("relight with Azure", () => {
     const { server } = story;
     azurite.use(proxy.origin);
     const address = await azurite.makeBucket();
-    await relight(server.directory, ["init", "-r", address, "--no-encryption"]);
+    await relight(server.directory, ["init", "-r", address]);
     proxy.meddle = async ({ method }, forward) =>
       method === "GET" ? await forward() : azureError(403, "AuthorizationPermissionMismatch");
     const file = server.path("relight.yaml");

@@ -9,6 +9,7 @@ import { createConsumer, purgeStream } from "../../test/support/stream-setup.ts"
 import { testedVersions, widens } from "../../test/support/tested-versions.ts";
 import { UndoScene } from "../../test/support/undo-scene.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
+import { versionRules } from "../jetstream/version-rules.ts";
 import { readLossStatus } from "../repository/losses/read-loss-status.ts";
 import { latestEntries } from "../repository/snapshots/latest-entries.ts";
 
@@ -91,7 +92,9 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       await scene.session.api.deleteStream("START");
       await open("START", {}, start);
       await deliver(0, scene);
-      assert.deepEqual(await scene.consume("ship", 8), sent.slice(2));
+      // Such a server lets the consumer of an empty stream start at 1.
+      const owed = sent.slice(versionRules(scene.session.api.hostVersion).clampsStartSequence ? 0 : 2);
+      assert.deepEqual(await scene.consume("ship", owed.length), owed);
       // The tests share a repository, and a later one reads its status.
       await relight(0, "release", "START");
     });
