@@ -73,15 +73,15 @@ function printUsage(day: number, usage: SpaceUsage): void {
   console.log();
 }
 
-const { differences, requiredBytes, repositoryBytes, copy, backups } = await simulateRetention({
+const { differences, requiredBytes, repositoryBytes, copyBytes, backups } = await simulateRetention({
   ...options,
   onUsage: printUsage,
 });
-const describe = (sizes: typeof copy): string =>
-  `${mebibytes(sizes.repositoryBytes)} MiB for ${mebibytes(sizes.requiredBytes)} MiB required, ratio ${(sizes.repositoryBytes / sizes.requiredBytes).toFixed(2)}`;
+const describe = (bytes: number): string =>
+  `${mebibytes(bytes)} MiB for ${mebibytes(requiredBytes)} MiB required, ratio ${(bytes / requiredBytes).toFixed(2)}`;
 console.log(`
-Repository:  ${describe({ repositoryBytes, requiredBytes })}
-Copy:        ${describe(copy)}
+Repository:  ${describe(repositoryBytes)}
+Copy:        ${describe(copyBytes)}
 Backups:     ${backups.made} made, ${backups.read} kept and read, ${backups.restored} restored to a server
              ${backups.readWithoutRelight} read without Relight, ${backups.refused} refused as expired
 Model:       ${differences.length} differences`);

@@ -41,12 +41,9 @@ export const backupName = (snapshot: string, stream: string): string => `${snaps
 /**
  * The {@link backupName}s that retention must keep at the time `now`. All others must be gone.
  *
- * `history`: every snapshot that was ever made, oldest first. `hasHolds`: false for a copy, which gets no holds.
+ * `history`: every snapshot that was ever made, oldest first.
  */
-export function requiredBackups(
-  history: readonly ModelSnapshot[],
-  { now, hasHolds }: { readonly now: number; readonly hasHolds: boolean },
-): ReadonlySet<string> {
+export function requiredBackups(history: readonly ModelSnapshot[], now: number): ReadonlySet<string> {
   const required = new Set<string>();
   const existing = new Set(history.at(-1)?.streams);
   for (const stream of new Set(history.flatMap(({ streams }) => streams))) {
@@ -62,7 +59,7 @@ export function requiredBackups(
       ...history.filter(({ time }) => now - time <= withinMs),
       ...lastOfPeriods(history, "2030-01-31".length, days),
       ...lastOfPeriods(history, "2030".length, years),
-      ...(hasHolds ? history.filter(isHeld) : []),
+      ...history.filter(isHeld),
       // The last backup of a deleted tenant is its backup of that day.
       ...(existing.has(stream) || isInKeptDay(lastBackup) ? [lastBackup] : []),
     ];

@@ -48,7 +48,7 @@ export interface SimulationResult {
   readonly differences: readonly string[];
   readonly requiredBytes: number;
   readonly repositoryBytes: number;
-  readonly copy: { readonly requiredBytes: number; readonly repositoryBytes: number };
+  readonly copyBytes: number;
   /** How many backups were made, and how many passed each check at the end. */
   readonly backups: Readonly<Record<"made" | "read" | "restored" | "readWithoutRelight" | "refused", number>>;
 }
@@ -157,7 +157,7 @@ class CheckedRun implements Operator {
     const { policy } = this.#settings.retention;
     const isLastDay = day === this.#options.days;
     await site.retain(policy);
-    const required = this.#required({ hasHolds: true });
+    const required = requiredBackups(this.#history, site.now);
     for (const name of this.#backups.keys()) if (!required.has(name)) this.#backups.delete(name);
     if (day % 5 === 0 || isLastDay) await this.#compare(`day ${day}`, site.repository, required);
     // The second copy comes after the grace period of the first one's prune.
@@ -165,7 +165,7 @@ class CheckedRun implements Operator {
       const { results } = await copySite(site.repository, this.#copy, { policy, tool });
       for (const result of results) if (result.status === "failed") throw result.error;
       await site.retain(policy, this.#copy);
-      await this.#compare(`day ${day}, copy`, this.#copy, this.#required({ hasHolds: false }));
+      await this.#compare(`day ${day}, copy`, this.#copy, required);
     }
     if (day % (2 * daysBetweenCheckpoints) === 0 || isLastDay)
       this.#options.onUsage?.(day, await measureSpace(site.repository, distinctMessages([...this.#backups.values()])));
@@ -181,12 +181,11 @@ class CheckedRun implements Operator {
     const backups = [...this.#backups.values()];
     const required = distinctMessages(backups);
     const repositoryBytes = await sizeOf(repository);
-    const inCopy = [...this.#required({ hasHolds: false })].map((name) => this.#backups.get(name) ?? assert.fail(name));
-    const copy = { requiredBytes: sum(distinctMessages(inCopy).values()), repositoryBytes: await sizeOf(this.#copy) };
+    const copyBytes = await sizeOf(this.#copy);
     for (const verified of [repository, this.#copy])
       assert.deepEqual((await verifyRepository(verified, { share: 1 })).damages, []);
     for (const backup of backups) await checks.assertReadable(repository, backup);
-    for (const backup of sample(inCopy)) await checks.assertReadable(this.#copy, backup);
+    for (const backup of sample(backups)) await checks.assertReadable(this.#copy, backup);
     await checks.assertReadableWithoutRelight(repository, sample(backups), access);
     const ledgerSample = new Set(sample(backups));
     const restored = backups.filter(
@@ -200,7 +199,7 @@ class CheckedRun implements Operator {
       differences: [...this.#differences].map(([difference, when]) => `${when}: ${difference}`),
       requiredBytes: sum(required.values()),
       repositoryBytes,
-      copy,
+      copyBytes,
       backups: {
         made: sum(this.#history.map(({ streams }) => streams.length)),
         read: backups.length,
@@ -220,10 +219,6 @@ class CheckedRun implements Operator {
         stream,
         messages: this.#lastStored.get(stream) ?? [],
       });
-  }
-
-  #required({ hasHolds }: { readonly hasHolds: boolean }): ReadonlySet<string> {
-    return requiredBackups(this.#history, { now: this.#parts.site.now, hasHolds });
   }
 
   /** Notes each difference once, with the time at which it was first seen. */
