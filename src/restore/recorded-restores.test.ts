@@ -10,6 +10,7 @@ import { planBackup } from "../backup/repository/plan-backup.ts";
 import { unreleasedLosses } from "../repository/losses/unreleased-losses.ts";
 import { readDifferences } from "../repository/reports/differences.ts";
 import { readRestores } from "../repository/restores/restore-records.ts";
+import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
 import { latestEntries } from "../repository/snapshots/latest-entries.ts";
 import { readOnlyStore } from "../repository/store/guarded-store.ts";
 import { repositorySources } from "../source/repository-source.ts";
@@ -88,7 +89,9 @@ for (const version of isLong ? ["2.10", "2.14", "2.15"] : ["2.10"]) {
         // Only the safety snapshot notices the loss.
         await replace(name, whole, { ifExists: "merge" });
         assert.equal(await openLosses(name), 0);
-        const saved = (await latestEntries(story.repository)).get(`$G/${name}`) ?? assert.fail();
+        const { safety } = (await readRestores(story.repository)).at(-1) ?? assert.fail();
+        const { streams } = await story.repository.readSnapshot(await findSnapshot(story.repository, safety ?? ""));
+        const saved = streams.find(({ stream }) => stream === name) ?? assert.fail();
         const { serverTime = "" } = await story.repository.readRecord(saved.record);
         const blocked = new Date(Date.parse(serverTime) + 1).toISOString();
         await story.publish(name, 2);

@@ -31,7 +31,8 @@ for (const storage of ["file", "memory"]) {
     await assertHas([...old, ...newer, ...(await orders.publish("later", 1))]);
 
     await host.succeed(`restore latest ${inRepository} --if-exists replace --safety-dir {stage}/safety`);
-    await assertHas([...old, ...(await orders.publish("last", 1))]);
+    // The undo has ended with a backup.
+    await assertHas([...old, ...newer, ...(await orders.publish("last", 1))]);
   });
 }
 

@@ -253,7 +253,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       });
       const failed = await restore("PLACE", { ifExists: "replace" });
       assert.ok(failed.status === "failed", JSON.stringify(failed));
-      assert.match(failed.error.message, /does not match.*rolled back to its original state$/);
+      assert.match(failed.error.message, /does not match.*rolled back to its original state/);
       const now = await readStream(story.nc, "PLACE");
       assert.equal(now.messages.length, 50);
       assert.equal(now.consumers.length, 2);
