@@ -1,4 +1,4 @@
-// `jsonc-parser` would reject the no-break spaces that pasted text has, and needs as much code for the bounds and messages.
+// Pasted text can have no-break spaces, which `jsonc-parser` rejects.
 
 /** Why and where a text is not valid JSON. */
 export class JsonFault extends Error {
