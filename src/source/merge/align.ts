@@ -77,7 +77,7 @@ export async function align(older: History, newer: History, options: AlignOption
   const sameStreamRelation = goesOn ? "continued" : "went-back";
   const relation = isSameStream ? sameStreamRelation : "created-anew";
 
-  const isUnknown = mayHaveNewTimes && isRestored && last === 0 && newer.sequences.count > 0;
+  const isUnknown = mayHaveNewTimes && (isRestored || options.hasOtherMerge) && last === 0 && newer.sequences.count > 0;
   // The merge of another backup can move these messages beyond their old end, where they look like a continuation.
   const mayHaveMoved = relation === "went-back" || options.hasOtherMerge;
   // The restore may have read another backup, as when two losses are undone in turn. Then no content is shared.

@@ -44,6 +44,9 @@ describe("a restored stream whose messages have new timestamps", () => {
       },
     };
     await assert.rejects(findMerge(backup, republished, options), /changed their timestamps/);
+    // After the undo of a later loss, the stream is no restore of this backup.
+    const afterOtherMerge = { mayHaveNewTimes: true, hasOtherMerge: true };
+    await assert.rejects(findMerge(backup, republished, afterOtherMerge), /changed their timestamps/);
   });
 });
 
