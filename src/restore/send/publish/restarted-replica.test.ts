@@ -76,7 +76,10 @@ async function restore(session: Session, directory: string, name: string): Promi
   assert.equal(result?.status, "restored", JSON.stringify(result));
 }
 
-/** Servers before 2.11 take no preferred leader. */
+/**
+ * Servers before 2.11 take no preferred leader. The cluster must be healthy: step-downs interrupt the catch-up of a
+ * replica that already counts as current, and after three tries 2.11.11 gives up on it.
+ */
 const electLeader = (nc: NatsConnection, stream: string, server: string): Promise<void> =>
   eventually(async () => {
     const { cluster } = await jsRequest<StreamInfo>(nc, `STREAM.INFO.${stream}`, undefined, quick);
@@ -118,6 +121,7 @@ for (const versions of testedCases(
       const follower = cluster.node(group?.leader === "n1" ? "n2" : "n1");
       // After a crash, 2.11.11 does not start a stream that was created and updated since its last meta snapshot.
       await follower.restart();
+      await cluster.ready();
       for (const { name, policy } of restorable) {
         await electLeader(nc, name, follower.name);
         assert.deepEqual(await eventually(() => readMessages(nc, name)), expected.get(name));
@@ -135,6 +139,7 @@ for (const versions of testedCases(
       await eventually(() => api.streamNames());
       await restore(session, directory, "DEGRADED");
       await cluster.node("n2").launch();
+      await cluster.ready();
       await electLeader(api.connection, "DEGRADED", "n2");
       assert.deepEqual(await eventually(() => readMessages(api.connection, "DEGRADED")), expected);
     });
