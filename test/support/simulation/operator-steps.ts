@@ -397,7 +397,8 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
       originSpec && (originSpec.maxMessages || expiresQuickly(originSpec) || installation.has("purge", origin));
     if (spec.kind === "mirror" && isMisaligned && mayHaveTurnedOver && installation.has("rollback"))
       installation.note("mirror-of-turned-over-origin", key);
-    if (message.includes("changed their timestamps") && installation.has("merged-snapshot", key))
+    const wasRepublished = installation.has("merged-snapshot", key) || installation.has("restored", key);
+    if (message.includes("changed their timestamps") && spec.isInMemory && wasRepublished)
       installation.note("republished-out-of-order", key);
     if (message.includes("renumber messages in the middle") && installation.countResets(key) > 1)
       installation.note("renumbers-the-middle", key);
