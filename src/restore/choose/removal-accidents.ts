@@ -66,11 +66,8 @@ export async function removalAccidents(
   const removal = all.findLast(({ lowered }) => lowered);
   const start = removal && (await entryBefore(search, last, removal));
   if (!removal?.lowered || !start) return { unexplained };
-  const readStates = async (): Promise<readonly StreamState[]> => {
-    const span = { entry: start, record: await search.repository.readRecord(start.record), later: await look() };
-    return await statesSince(search, span, last);
-  };
-  const states = isListed ? undefined : await readStates().catch(unlessOutOfReach);
+  const before = isListed ? undefined : await search.repository.readRecord(start.record).catch(unlessOutOfReach);
+  const states = before && (await statesSince(search, { entry: start, record: before, later: await look() }, last));
   const [first = plainState(start), ...later] = states ?? [];
   const expiry = start.takenAt < removal.recordAt ? [expiryWarning(removal.count)] : [];
   const lowered = {
