@@ -268,6 +268,8 @@ async function strikeStream(
 ): Promise<void> {
   const { application, agent } = installation.parts;
   const { spec } = ledger;
+  // After a crash, 2.10 and 2.11 replay the purge of a stream that never had a message as a purge of everything.
+  if (step.do === "purge" && spec.isReplicated && ledger.view?.lastSequence === 0) return;
   if (step.do === "purge" && isQueue(spec)) expectReport(installation, ledger, idsOf(ledger.view));
   if (step.do === "flood") ledger.published(await application.publish(spec, spec.maxMessages ?? 0));
   else if (step.do === "overwrite-keys") ledger.published(await application.overwriteKeys(spec));
