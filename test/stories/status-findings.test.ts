@@ -4,7 +4,7 @@ import { headers } from "@nats-io/nats-core";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { answer, fetchAvailable, fetchMessages } from "../support/pull.ts";
-import { runRelight } from "../support/relight-process.ts";
+import { runRelight, startRelight } from "../support/relight-process.ts";
 import { createConsumer, deleteMessage, purgeStream } from "../support/stream-setup.ts";
 import { testedVersions } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
@@ -87,23 +87,51 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12")) {
       assert.deepEqual(await readStatus(0), {});
     });
 
-    it("RP-123: warns of removed messages that no backup has, unless a consumer has received them", async () => {
-      const streams = ["WAITING", "FINISHED", "QUEUE"];
-      for (const name of streams) {
-        await stage.create(name, name === "QUEUE" ? { retention: "workqueue" } : {});
-        await setConsumer(name);
-        await stage.publish(`${name}.us`, "us", 100);
+    /** Runs `event` between two reads of a continuous backup. */
+    async function betweenPolls(streams: readonly string[], event: () => Promise<void>): Promise<void> {
+      const follower = startRelight(stage.path("."), ["backup", "--follow", "--server", stage.url, ...stage.repository]);
+      const publishAndAwait = async (text: string): Promise<void> => {
+        for (const name of streams) await stage.publish(`${name}.us`, text, 1);
+        follower.child.kill("SIGCONT");
+        for (const name of streams) {
+          const last = `${(await stage.info(name)).state.last_seq}`;
+          await eventually(async () => assert.equal((await offline("cat", "latest", name, last)).code, 0), 200);
+        }
+      };
+      try {
+        await publishAndAwait("before");
+        follower.child.kill("SIGSTOP");
+        await event();
+        await publishAndAwait("after");
+      } finally {
+        follower.child.kill("SIGKILL");
+        await follower.ended;
       }
-      await stage.expect(0, "backup");
-      for (const name of streams) await stage.publish(`${name}.eu`, "eu", 9);
-      await work("FINISHED", 109);
-      for (const name of streams) await purgeStream(stage.nc, name, { filter: `${name}.eu` });
-      for (const _ of ["finds", "keeps"]) await stage.expect(0, "backup");
-      const status = await readStatus(3);
-      assert.deepEqual(Object.keys(status).sort(), ["removed-messages QUEUE", "removed-messages WAITING"]);
-      for (const text of Object.values(status)) assert.match(text, /lost 9 messages .* No backup has them/);
-      assert.match(await stage.expect(0, "undo", "WAITING", "--yes"), /Unrecoverable:\s+WAITING: /);
-    });
+    }
+
+    for (const isFollowed of [false, true]) {
+      const title = `RP-123: warns of removed messages that no ${isFollowed ? "continuous " : ""}backup has`;
+      it(`${title}, unless a consumer has received them`, async () => {
+        const streams = ["WAITING", "FINISHED", "QUEUE"];
+        for (const name of streams) {
+          await stage.create(name, name === "QUEUE" ? { retention: "workqueue" } : {});
+          await setConsumer(name);
+          await stage.publish(`${name}.us`, "us", 100);
+        }
+        await stage.expect(0, "backup");
+        const publishAndPurge = async (): Promise<void> => {
+          for (const name of streams) await stage.publish(`${name}.eu`, "eu", 9);
+          await drain("FINISHED");
+          for (const name of streams) await purgeStream(stage.nc, name, { filter: `${name}.eu` });
+        };
+        await (isFollowed ? betweenPolls(streams, publishAndPurge) : publishAndPurge());
+        for (const _ of ["finds", "keeps"]) await stage.expect(0, "backup");
+        const status = await readStatus(3);
+        assert.deepEqual(Object.keys(status).sort(), ["removed-messages QUEUE", "removed-messages WAITING"]);
+        for (const text of Object.values(status)) assert.match(text, /lost 9 messages .* No backup has them/);
+        assert.match(await stage.expect(0, "undo", "WAITING", "--yes"), /Unrecoverable:\s+WAITING: /);
+      });
+    }
 
     it("RP-124: has one warning for a lowered limit, and only a note if the messages were processed", async () => {
       for (const name of ["WAITING", "FINISHED"]) {

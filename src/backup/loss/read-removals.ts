@@ -7,7 +7,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { LoweredLimits, Removal } from "../../repository/snapshots/finding.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { type StreamRecord, withRemovedMessages } from "../../repository/snapshots/stream-record.ts";
+import { withRemovedMessages } from "../../repository/snapshots/stream-record.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { plainState } from "../../source/stream-state.ts";
 import type { Context } from "../../system/context.ts";
@@ -55,7 +55,7 @@ async function readQueueRemovals(sources: RemovalSources, span: RemovalSpan): Pr
   const { entry, record, stream, consumers, consumersAfter } = span;
   const isIntact = record.live.difference(stream.live).count === 0;
   if (isIntact && (!span.followed || changeOf(record, stream).unseen === 0))
-    return { removals: await readUnsaved(sources, span, record), purges: [] };
+    return { removals: await readUnsaved(sources, span), purges: [] };
   const queue = liveQueueState(stream.info, stream.live, consumers);
   const later = await readConsumersAgain(sources, span);
   const rereading = later && { queue: { ...queue, consumers: later }, consumersAfter: Number.POSITIVE_INFINITY };
@@ -78,7 +78,8 @@ async function readQueueRemovals(sources: RemovalSources, span: RemovalSpan): Pr
     if (result.kind === "undelivered") return { ...found, count: result.count, unreceivedBy: result.consumers };
     return { ...found, count: among.count, isUnread: true, isUnclear: true };
   });
-  return { removals, purges };
+  const unsaved = isIntact && purges.length === 0 ? await readUnsaved(sources, span) : [];
+  return { removals: [...removals, ...unsaved], purges };
 }
 
 async function readStreamRemovals(sources: RemovalSources, span: RemovalSpan): Promise<FoundRemovals> {
@@ -101,13 +102,15 @@ async function readStreamRemovals(sources: RemovalSources, span: RemovalSpan): P
     const what = { count, sequences: encodeSequences(among), lowered: removed.lowered };
     return { kind: "removal", ...what, ...times, seenAt: seenAt(sources), ...needs };
   });
-  return { removals: [...removals, ...(await readUnsaved(sources, span, known))], purges: [] };
+  return { removals: [...removals, ...(await readUnsaved(sources, span))], purges: [] };
 }
 
-/** The removal of messages that no backup has seen. `known`: the last backup, with what continuous backup has added. */
-async function readUnsaved(sources: RemovalSources, span: RemovalSpan, known: StreamRecord): Promise<Removal[]> {
-  const { entry, record, stream, consumers } = span;
-  const unseen = findUnseen({ known, stream });
+/** The removal of messages that no backup has seen. A continuous backup misses those that leave before its next read. */
+async function readUnsaved(sources: RemovalSources, span: RemovalSpan): Promise<Removal[]> {
+  const { entry, record, stream, consumers, followed } = span;
+  let unseen = findUnseen({ known: record, stream });
+  if (followed && unseen.count > 0)
+    unseen = unseen.difference(withRemovedMessages(await sources.repository.readRecord(followed.record), record).live);
   if (unseen.count === 0) return [];
   const isAnyWaiting = consumers.some(({ delivered }) => delivered.stream_seq < unseen.last);
   const interval = await readCounters(sources, span, isAnyWaiting);
