@@ -5,7 +5,7 @@ import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import type { ArchiveFacts } from "../formats/directory/archive-facts.ts";
 import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
-import type { StreamConfig } from "../jetstream/api-types.ts";
+import type { SequencePair, StreamConfig } from "../jetstream/api-types.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../repository/snapshots/stream-record.ts";
 import type { Tail } from "./tail/stream-start.ts";
@@ -71,8 +71,8 @@ export interface BackupDescription {
   readonly earlierLoss?: string | undefined;
   /** Consumers that the backup does not have exactly where they were. */
   readonly inexact: readonly ConsumerOutcome[];
-  /** By consumer, the last stream sequence that it had received when the backup read it, if the backup records that. */
-  readonly lastDelivered?: ReadonlyMap<string, number> | undefined;
+  /** By consumer, its last delivery when the backup read it, if the backup records that. */
+  readonly lastDelivered?: ReadonlyMap<string, SequencePair> | undefined;
   /** The consumers that had pending messages whose redelivery times and delivery counts the backup lacks. */
   readonly lostTimers?: readonly string[] | undefined;
   /** The lost positions of the consumers that had skipped messages by then. */

@@ -60,7 +60,7 @@ export class DirectorySource implements BackupSource {
       storedBytes: stored.archiveBytes,
       warnings: [],
       inexact: [],
-      lastDelivered: new Map(manifest?.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
+      lastDelivered: new Map(manifest?.consumers.map(({ name, delivered }) => [name, delivered])),
       lostTimers: manifest?.consumers
         .filter(({ name, num_ack_pending }) => num_ack_pending > 0 && !withTimers.has(name))
         .map(({ name }) => name),

@@ -162,7 +162,7 @@ export class RepositorySource implements BackupSource {
       tail,
       warnings: restoreWarnings(this.state, reader),
       earlierLoss: earlierLossWarning(this.state),
-      lastDelivered: new Map(record.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
+      lastDelivered: new Map(record.consumers.map(({ name, delivered }) => [name, delivered])),
       skipping: record.former?.filter(hasSkipped),
       lostTimers: redelivering.map(({ name }) => name),
       inexact: [...consumersOfMoment(this.state, reader), ...redelivering, ...consumersAhead(reader)],

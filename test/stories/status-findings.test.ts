@@ -89,7 +89,13 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12")) {
 
     /** Runs `event` between two reads of a continuous backup. */
     async function betweenPolls(streams: readonly string[], event: () => Promise<void>): Promise<void> {
-      const follower = startRelight(stage.path("."), ["backup", "--follow", "--server", stage.url, ...stage.repository]);
+      const follower = startRelight(stage.path("."), [
+        "backup",
+        "--follow",
+        "--server",
+        stage.url,
+        ...stage.repository,
+      ]);
       const publishAndAwait = async (text: string): Promise<void> => {
         for (const name of streams) await stage.publish(`${name}.us`, text, 1);
         follower.child.kill("SIGCONT");

@@ -16,7 +16,7 @@ describe("the redeliveries in a restore plan", () => {
       [1, 60],
       [71, 100],
     ]),
-    lastDelivered: new Map([["worker", 80]]),
+    lastDelivered: new Map([["worker", { consumer_seq: 80, stream_seq: 80 }]]),
     startsAtFloors: false,
     stream: { name: "S" },
     version: parseServerVersion("2.10.26") ?? assert.fail(),

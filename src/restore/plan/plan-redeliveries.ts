@@ -3,6 +3,7 @@ import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isCopy } from "../../jetstream/copies/is-copy.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import type { BackupDescription } from "../../source/backup-source.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { restartsOnElection } from "./consumer-positions.ts";
 import type { CodedRemark } from "./remarks.ts";
@@ -22,8 +23,7 @@ export interface RedeliveryInput {
   readonly facts: Pick<ArchiveFacts, "consumers" | "messages" | "lastSequence">;
   /** The sequences of the restored messages, if they are known. */
   readonly sequences: SequenceRanges | undefined;
-  /** See `BackupDescription.lastDelivered`. */
-  readonly lastDelivered: ReadonlyMap<string, number> | undefined;
+  readonly lastDelivered: BackupDescription["lastDelivered"];
   /** The consumers may be created by request, which can set no more than a start. */
   readonly startsAtFloors: boolean;
   /** As it is restored. */
@@ -45,7 +45,7 @@ export function planRedeliveries(input: RedeliveryInput): PlannedRedeliveries[] 
   return facts.consumers.map((consumer) => {
     const { position, pending } = restoredStart(consumer, input);
     const atMost = Math.min(facts.messages, pending + countBetween(position, facts.lastSequence));
-    const reported = lastDelivered?.get(consumer.name);
+    const reported = lastDelivered?.get(consumer.name)?.stream_seq;
     if (reported === undefined) return { consumer: consumer.name, atMost, deliveredBeforeBackup: null, ...unbounded };
     const delivered = Math.max(reported, consumer.state?.delivered.stream_seq ?? 0);
     const deliveredBeforeBackup = Math.min(atMost, pending + countBetween(position, delivered));

@@ -139,7 +139,7 @@ export function lostBackupTimers(
 ): boolean {
   const { lostTimers, lastDelivered } = older.description;
   if (!lostTimers?.includes(name)) return false;
-  return wanted.upTo(alignment.older.place(lastDelivered?.get(name) ?? older.lastSequence)).count > 0;
+  return wanted.upTo(alignment.older.place(lastDelivered?.get(name)?.stream_seq ?? older.lastSequence)).count > 0;
 }
 
 /** A live message has the timer of the live consumer. A restored one has that of the backup, if it was delayed there. */
@@ -292,6 +292,7 @@ function mergeOne(
   const wantedRepeats = Math.max(
     wanted.intersection(received).count,
     Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, consumer, ackedDeliveries)),
+    acknowledgedAboveFloor(wanted, consumer, stream),
   );
   // It receives everything above its position, including what the backup shows as acknowledged.
   const upcomingRepeats = received.above(position).difference(wanted);
@@ -329,6 +330,21 @@ function acknowledgedSince(gets: number, { config, state = fresh }: ArchivedCons
   if (config.mem_storage === true) return gets;
   const deliveries = state.delivered.consumer - ackedInBackup;
   return deliveries < 0 ? gets : Math.min(gets, deliveries);
+}
+
+/**
+ * The same bound by sequences. A backup without the pending messages puts a consumer at its floor. If a merge had made
+ * those messages pending, the delivery count omits the acknowledged ones between them.
+ */
+function acknowledgedAboveFloor(
+  wanted: SequenceRanges,
+  { name, state = fresh }: ArchivedConsumer,
+  { older, alignment }: ConsumersCase,
+): number {
+  const last = older.past ? undefined : older.description.lastDelivered?.get(name);
+  const passed = last ? wanted.upTo(alignment.older.place(last.stream_seq)).count : 0;
+  if (!last || passed === 0) return 0;
+  return Math.min(wanted.count, passed + Math.max(0, state.delivered.consumer - last.consumer_seq));
 }
 
 /** Whether it has had no delivery since the backup, which showed none that was unacknowledged. */

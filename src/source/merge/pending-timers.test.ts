@@ -4,6 +4,7 @@ import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { factsOfState } from "../../formats/directory/archive-facts.ts";
 import { pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { SequencePair } from "../../jetstream/api-types.ts";
 import { type ConsumersCase, type MergedConsumers, mergeConsumers } from "./merge-consumers.ts";
 import { withMoves } from "./move-consumers.ts";
 import { Shifts } from "./shifts.ts";
@@ -35,9 +36,12 @@ interface Scene {
   /** The stream was recreated, and its messages move by so much. */
   readonly shift?: number;
   readonly keepOrder?: boolean;
+  /** What the server reported at the time of the backup. */
+  readonly lastDelivered?: SequencePair;
 }
 
-function merge({ backedUp, live, liveMessages, returning, wanted = returning, shift = 0, keepOrder }: Scene) {
+function merge(scene: Scene) {
+  const { backedUp, live, liveMessages, returning, wanted = returning, shift = 0, keepOrder, lastDelivered } = scene;
   const config = { name: "JOBS", retention: "workqueue" } as const;
   const description = {
     config,
@@ -46,6 +50,7 @@ function merge({ backedUp, live, liveMessages, returning, wanted = returning, sh
     storedBytes: 0,
     warnings: [],
     inexact: [],
+    lastDelivered: lastDelivered && new Map([["worker", lastDelivered]]),
   };
   const shifts = new Shifts().with(1, shift);
   const sequences = returning.union(shifts.placeAll(liveMessages));
@@ -126,4 +131,17 @@ describe("MG-62: the timers of pending messages in a merge", () => {
     );
     assert.equal(summarize(withMoves(merged, [move], stream)), "at 0, lost");
   });
+});
+
+it("counts the acknowledged messages between pending ones as duplicates, if the backup has only the floor", () => {
+  // An earlier merge made 3 of the messages 13 to 73 pending, and workers have had 2 more since the backup.
+  const live = worker(80);
+  const { outcomes } = merge({
+    backedUp: worker(12),
+    lastDelivered: { consumer_seq: 15, stream_seq: 73 },
+    live: { ...live, state: { ...(live.state ?? assert.fail()), delivered: { consumer: 17, stream: 80 } } },
+    liveMessages: setOf(),
+    returning: SequenceRanges.from([[13, 80]]),
+  });
+  assert.deepEqual([outcomes[0]?.gets, outcomes[0]?.twice], [68, 63]);
 });
