@@ -433,3 +433,11 @@ it("names the keys of a renamed account's bucket that its successor has rewritte
   const { reasons } = await review(scene, backup, { plan: planOf(scene, { action: "skip", merge: undefined, keys }) });
   assert.deepEqual(reasons, ["rewritten"]);
 });
+
+it("says why a renamed account's loss stays open if its successor has no room, and seems to continue it", async () => {
+  const scene = new MergeScene({});
+  const backup = scene.source({ ...(await scene.backUp()), account: "FORMER" }, { relation: "before" });
+  const merge = { found: "continued", removedAgain: [{ limit: "max_msgs", messages: 30 }] };
+  const { reasons } = await review(scene, backup, { plan: planOf(scene, { action: "skip", merge }) });
+  assert.deepEqual(reasons, ["limits"]);
+});

@@ -149,6 +149,10 @@ export const hadLoss = (
   plan.merge?.found === "created-anew" ||
   (plan.action === "merge" && returned > 0 && !plan.keys?.to);
 
+/** Like `hadLoss`, but also if the loss is recorded for other servers or another account. */
+const isAfterLoss = (facts: StreamFacts): boolean =>
+  hadLoss(facts, facts.losses.length) || Boolean(facts.source.isSetAside || facts.source.isLostInOtherAccount);
+
 /** The time of the last backup before the loss that the restore is about. Null for a directory. */
 const backupTime = ({ losses, source }: StreamFacts): string | null =>
   losses.find(({ isRead }) => isRead)?.backup ?? source.state?.entry.takenAt ?? null;
@@ -239,7 +243,7 @@ const withFlag = (command: SuggestedCommand, flag: string): SuggestedCommand => 
 function leftOut(facts: StreamFacts): Part[] {
   const { left, losses, plan, source, typedName } = facts;
   // A stream that has diverged from the backup has lost messages, also if no loss is recorded in this account.
-  const isLost = hadLoss(facts, losses.length) || plan.merge?.found === "went-back" || source.isSetAside === true;
+  const isLost = isAfterLoss(facts) || plan.merge?.found === "went-back";
   const limited = isLost ? withoutRoom(facts) : [];
   const backup = backupTime(facts);
   const isUncounted = !left && (plan.merge ?? facts.done) && !losses.some(({ isRead }) => isRead);
@@ -338,8 +342,7 @@ function rewritten(facts: StreamFacts): Part[] {
       ? [{ reason: "rewritten", count: null, unit, names: [], backup: baselineAt, command, isOfWholeBucket: true }]
       : [];
   }
-  const isAfterLoss = hadLoss(facts, facts.losses.length) || source.isSetAside || source.isLostInOtherAccount;
-  if (!isAfterLoss) return [];
+  if (!isAfterLoss(facts)) return [];
   const { rewritten: kept, fromIncident } = plan.keys ?? {};
   return [
     ...(fromIncident ? [{ ...previousValues(facts, fromIncident), isFromIncident: true }] : []),
