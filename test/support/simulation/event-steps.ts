@@ -237,8 +237,7 @@ export async function playAccident(installation: Installation, step: Accident): 
     }
     case "rollback":
     case "disk-returns":
-      await servers.returnDisks(step.do === "rollback" ? "copy" : "lost");
-      return await afterRestart(installation, () => true);
+      return await returnDisks(installation, step.do === "rollback" ? "copy" : "lost");
     case "rename-account":
       await servers.renameAccount();
       for (const ledger of installation.ledgers.values()) ledger.accountRenamed();
@@ -258,6 +257,20 @@ export async function playAccident(installation: Installation, step: Accident): 
       return await losePacks(installation);
     default:
       return await strikeStream(installation, step, liveLedger(installation, step.stream) as StreamLedger);
+  }
+}
+
+async function returnDisks(installation: Installation, which: "copy" | "lost"): Promise<void> {
+  const before = installation.world;
+  await installation.parts.servers.returnDisks(which);
+  await afterRestart(installation, () => true);
+  for (const [key, ledger] of installation.ledgers) {
+    const { spec, view } = ledger;
+    const earlier = before.get(key);
+    // A later state of the same queue looks like a purge, which only the counters of its consumers can show.
+    const isLater = view && view.created === earlier?.created && view.lastSequence >= earlier.lastSequence;
+    const maySkip = spec.consumers.length > 0 && spec.consumers.every(({ policy }) => policy === "last_per_subject");
+    if (isQueue(spec) && isLater && maySkip) ledger.excuseUnreported();
   }
 }
 
