@@ -42,6 +42,17 @@ describe("the positions that consumers have lost", () => {
     assert.deepEqual(told([old], {}, successor(0), successor(150)), []);
   });
 
+  it("CU-01: takes no restart for a recreation if the backlog had included messages before the start sequence", () => {
+    const config = { deliver_policy: "by_start_sequence", opt_start_seq: 51, filter_subject: "orders.>" };
+    const waiting = consumer({ config, position: 50, deliveries: 0, waiting: 200 });
+    const restarted = (deliveries: number): Backup => ({
+      config: { name: "ORDERS", retention: "interest" },
+      consumers: [consumer({ config, created: 15, position: 200, deliveries })],
+    });
+    assert.deepEqual(told([waiting], restarted(150)), []);
+    assert.deepEqual(told([waiting], restarted(149)), ["created-anew 50"]);
+  });
+
   it("CU-01: remembers where a successor began that has skipped messages, however far it gets", () => {
     const at = (position: number): Backup => ({
       consumers: [consumer({ ...fromNew, position, deliveries: position - 200 })],

@@ -243,7 +243,9 @@ function causeOf(
       movedConsumers.includes(old.name) || (action === "merge" && returned > 0),
   );
   if (placed && Date.parse(successor.created) <= Date.parse(placed.at)) return undefined;
-  if (isConsumerRecreated(old, successor, now.sequences)) return "created-anew";
+  // A consumer that was created ahead of its start sequence counts the messages before it as pending too.
+  const backlog = Math.min(old.num_pending, before.record.state.last_seq - old.delivered.stream_seq);
+  if (isConsumerRecreated({ ...old, num_pending: backlog }, successor, now.sequences)) return "created-anew";
   if (placed) return undefined;
   // A swap for another consumer may have restarted this one at its floor.
   const wasSwapped = before.restores.some(({ action }) => action === "merge");
