@@ -51,4 +51,18 @@ describe("RP-123: a small removal", () => {
     await scene.backUp();
     assert.deepEqual(counts(scene), []);
   });
+
+  it("ends when the only older backup is of the stream's predecessor", async () => {
+    using scene = await BackupScene.start();
+    scene.server.create("S");
+    scene.server.publish("S", 90);
+    await scene.backUp();
+    const withMessages = (await scene.repository.snapshots()).at(-1)!;
+    scene.server.purge("S", 3);
+    await scene.backUp();
+    assert.deepEqual(counts(scene), [3]);
+    await scene.store.delete(`snapshots/${withMessages.id}`);
+    await scene.backUp();
+    assert.deepEqual(counts(scene), []);
+  });
 });
