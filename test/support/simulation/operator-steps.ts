@@ -419,16 +419,15 @@ async function runRelease(installation: Installation, command: Command): Promise
 }
 
 export async function release(installation: Installation): Promise<void> {
-  const alarm = (await openAlarms(installation)).find(({ cure }) =>
-    printedCommands(cure).some(([verb]) => verb === "release"),
-  );
-  if (!alarm) return;
-  const command = printedCommands(alarm.cure).find(([verb]) => verb === "release") as Command;
+  const releaseOf = (cure: string) => printedCommands(cure).find(([verb]) => verb === "release");
   const before = await openAlarms(installation);
+  const alarm = before.find(({ cure }) => releaseOf(cure));
+  const command = alarm && releaseOf(alarm.cure);
+  if (!alarm || !command) return;
   const ran = await runRelease(installation, command);
   const after = await openAlarms(installation);
   // The command of an incident releases all of its streams.
-  for (const { account, stream } of before.filter(({ cure }) => cure === alarm.cure))
+  for (const { account, stream } of before.filter(({ cure }) => `${releaseOf(cure)}` === `${command}`))
     if (ran.code === 0) installation.ledgers.get(installation.keyOf(account, stream) ?? "")?.released();
   if (after.some(({ id }) => id === alarm.id) && !ran.summary.error?.hint)
     installation.report([

@@ -212,8 +212,12 @@ export async function audit(installation: Installation, { pick, of, byTime = fal
   if (!backup) return;
   const isListed = listed.includes(backup.snapshot);
   // Once the next backup has expired, nothing shows that the stream was quiet just after this one.
-  const next = known[known.indexOf(backup) + 1];
-  const isBeforeGap = isListed && next !== undefined && !listed.includes(next.snapshot);
+  const next = known[known.indexOf(backup) + 1]?.snapshot;
+  const remaining = await installation.snapshotIds();
+  // An undo takes backups too.
+  const between = installation.retention.snapshots.filter((id) => id > backup.snapshot && (!next || id < next));
+  const hasGap = (next !== undefined && !listed.includes(next)) || between.some((id) => !remaining.includes(id));
+  const isBeforeGap = isListed && hasGap;
   const time = isBeforeGap ? new Date(timeOfSnapshot(backup.snapshot)).toISOString() : backup.time;
   const { code, brief, view, faults } = await restoreOnSpare(installation, {
     spec,

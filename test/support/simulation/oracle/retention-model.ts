@@ -26,6 +26,11 @@ export class RetentionModel {
   readonly restated = new Set<string>();
   readonly #fallbacks = new Map<string, string>();
 
+  /** Includes those that retention has removed. */
+  get snapshots(): readonly string[] {
+    return [...this.#runs.keys()];
+  }
+
   addDeletion(stream: string, lastSnapshot: string): void {
     this.#unseenDeletions.set(stream, lastSnapshot);
   }
