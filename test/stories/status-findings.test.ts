@@ -118,9 +118,9 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12")) {
     for (const isFollowed of [false, true]) {
       const title = `RP-123: warns of removed messages that no ${isFollowed ? "continuous " : ""}backup has`;
       it(`${title}, unless a consumer has received them`, async () => {
-        const streams = ["WAITING", "FINISHED", "QUEUE"];
+        const streams = ["WAITING", "FINISHED", "QUEUE", "BUSY"];
         for (const name of streams) {
-          await stage.create(name, name === "QUEUE" ? { retention: "workqueue" } : {});
+          await stage.create(name, name === "QUEUE" || name === "BUSY" ? { retention: "workqueue" } : {});
           await setConsumer(name);
           await stage.publish(`${name}.us`, "us", 100);
         }
@@ -131,9 +131,11 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12")) {
           for (const name of streams) await purgeStream(stage.nc, name, { filter: `${name}.eu` });
         };
         await (isFollowed ? betweenPolls(streams, publishAndPurge) : publishAndPurge());
+        if (isFollowed) await work("BUSY", 3);
         for (const _ of ["finds", "keeps"]) await stage.expect(0, "backup");
         const status = await readStatus(3);
-        assert.deepEqual(Object.keys(status).sort(), ["removed-messages QUEUE", "removed-messages WAITING"]);
+        const warned = ["BUSY", "QUEUE", "WAITING"].map((name) => `removed-messages ${name}`);
+        assert.deepEqual(Object.keys(status).sort(), warned);
         for (const text of Object.values(status)) assert.match(text, /lost 9 messages .* No backup has them/);
         assert.match(await stage.expect(0, "undo", "WAITING", "--yes"), /Unrecoverable:\s+WAITING: /);
       });

@@ -78,7 +78,9 @@ async function readQueueRemovals(sources: RemovalSources, span: RemovalSpan): Pr
     if (result.kind === "undelivered") return { ...found, count: result.count, unreceivedBy: result.consumers };
     return { ...found, count: among.count, isUnread: true, isUnclear: true };
   });
-  const unsaved = isIntact && purges.length === 0 ? await readUnsaved(sources, span) : [];
+  // The counter rule skips a step that has kept all its jobs, although a job may have come and gone within it.
+  const mayLackUnsaved = span.followed && purges.length === 0 && (isIntact || removals.length === 0);
+  const unsaved = mayLackUnsaved ? await readUnsaved(sources, span) : [];
   return { removals: [...removals, ...unsaved], purges };
 }
 
