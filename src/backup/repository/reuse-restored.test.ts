@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { BackupScene } from "../../../test/support/backup-scene.ts";
 import { sketchRecord } from "../../../test/support/sketch-backup.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -43,4 +44,22 @@ describe("RP-121: the stored segments of a restored stream", () => {
     assert.equal(mayConflict([lost, after(false)], ranges([11, 12])), false);
     assert.equal(mayConflict([lost, after(true)], ranges([1, 12])), false);
   });
+});
+
+describe("RP-121: the backup after a merge that has replaced a message in the middle", () => {
+  for (const isByRestore of [true, false]) {
+    it(`has the new message, if ${isByRestore ? "the restore of a mirror" : "a later run"} takes it`, async () => {
+      using scene = await BackupScene.start({ S: isByRestore ? { subjects: [], mirror: { name: "ORIGIN" } } : {} });
+      // The marks cover only the last messages, and a small last segment would be read again anyway.
+      for (const _ of ["first", "second"]) {
+        scene.server.publish("S", 100, "x".repeat(10_000));
+        await scene.backUp();
+      }
+      const restoredFrom = isByRestore ? new Map([["S", [scene.entry()]]]) : undefined;
+      scene.server.stream("S").messages[4]!.data = btoa("another");
+      await scene.recordRestore({ action: "merge" });
+      assert.deepEqual(await scene.backUp({ restoredFrom }), []);
+      assert.deepEqual(await scene.backUp({ compareWithinMs: 0 }), [], "a full comparison finds no difference");
+    });
+  }
 });

@@ -5,6 +5,7 @@ import { ignoring } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isCopy } from "../../jetstream/copies/is-copy.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import { onlyPublishes } from "../../repository/restores/restore-records.ts";
@@ -56,8 +57,8 @@ export async function findReusable(
   const pinned = restored.length > 0 ? [] : await readUsable(context, pins);
   const segments = [...restored, ...pinned].flatMap(({ record }) => record.segments);
 
-  // A merge can renumber the origin's sequences in the headers of a sourcing stream's messages.
-  const isTrusted = sources !== undefined && !observed.info.config.sources?.length && !context.isSuspect(last.entry);
+  // A merge can rewrite the headers of a sourcing stream's messages, and replace a mirror's messages before its last one.
+  const isTrusted = sources !== undefined && !isCopy(observed.info.config) && !context.isSuspect(last.entry);
   const current = isTrusted ? await listedState(context.session, observed, context.now) : undefined;
   if (!current) return { segments };
   const { info, live } = current;

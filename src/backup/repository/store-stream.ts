@@ -138,7 +138,8 @@ async function inspectStream(
   const current = { lastEntry, intact, loss, ...compared, ...checkedPositions };
   const last = lastBackupOf(current);
   const reusable = last && (await findReusable(context, last, compared.observed));
-  const isInDoubt = !reusable?.checked && hasDoubt(current, context.isSuspect);
+  // A rebuilt stream can have other messages, although its counts and its last message are the same.
+  const isInDoubt = reusable ? !reusable.checked : hasDoubt(current, context.isSuspect);
   let checked: CheckedBackup | undefined;
   if (last && loss?.diverged !== undefined) checked = { kind: "diverged", reason: loss.diverged };
   else if (last) checked = reusable?.checked ?? (await checkBackup(context, last, { info, isInDoubt }));
