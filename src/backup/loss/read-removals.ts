@@ -55,7 +55,7 @@ async function readQueueRemovals(sources: RemovalSources, span: RemovalSpan): Pr
   const { entry, record, stream, consumers, consumersAfter } = span;
   const isIntact = record.live.difference(stream.live).count === 0;
   if (isIntact && (!span.followed || changeOf(record, stream).unseen === 0))
-    return { removals: await readUnsaved(sources, span), purges: [] };
+    return { removals: await readUnsaved(sources, span, record.live), purges: [] };
   const queue = liveQueueState(stream.info, stream.live, consumers);
   const later = await readConsumersAgain(sources, span);
   const rereading = later && { queue: { ...queue, consumers: later }, consumersAfter: Number.POSITIVE_INFINITY };
@@ -80,8 +80,9 @@ async function readQueueRemovals(sources: RemovalSources, span: RemovalSpan): Pr
   });
   // The counter rule skips a step that has kept all its jobs, although a job may have come and gone within it.
   const mayLackUnsaved = span.followed && purges.length === 0 && (isIntact || removals.length === 0);
-  const unsaved = mayLackUnsaved ? await readUnsaved(sources, span) : [];
-  return { removals: [...removals, ...unsaved], purges };
+  if (!mayLackUnsaved) return { removals, purges };
+  const { known } = await withFollowedMessages(sources, span);
+  return { removals: [...removals, ...(await readUnsaved(sources, span, known.live))], purges };
 }
 
 async function readStreamRemovals(sources: RemovalSources, span: RemovalSpan): Promise<FoundRemovals> {
@@ -104,15 +105,14 @@ async function readStreamRemovals(sources: RemovalSources, span: RemovalSpan): P
     const what = { count, sequences: encodeSequences(among), lowered: removed.lowered };
     return { kind: "removal", ...what, ...times, seenAt: seenAt(sources), ...needs };
   });
-  return { removals: [...removals, ...(await readUnsaved(sources, span))], purges: [] };
+  return { removals: [...removals, ...(await readUnsaved(sources, span, known.live))], purges: [] };
 }
 
-/** The removal of messages that no backup has seen. A continuous backup misses those that leave before its next read. */
-async function readUnsaved(sources: RemovalSources, span: RemovalSpan): Promise<Removal[]> {
-  const { entry, record, stream, consumers, followed } = span;
-  let unseen = findUnseen({ known: record, stream });
-  if (followed && unseen.count > 0)
-    unseen = unseen.difference(withRemovedMessages(await sources.repository.readRecord(followed.record), record).live);
+/** The removal of messages that no backup has seen. `stored`: those of the last backup and of continuous backup since. */
+async function readUnsaved(sources: RemovalSources, span: RemovalSpan, stored: SequenceRanges): Promise<Removal[]> {
+  const { entry, record, stream, consumers } = span;
+  // A continuous backup misses the messages that leave before its next read, so the search starts at the last backup.
+  const unseen = findUnseen({ known: record, stream }).difference(stored);
   if (unseen.count === 0) return [];
   const isAnyWaiting = consumers.some(({ delivered }) => delivered.stream_seq < unseen.last);
   const interval = await readCounters(sources, span, isAnyWaiting);

@@ -57,7 +57,7 @@ export async function findReusable(
   const pinned = restored.length > 0 ? [] : await readUsable(context, pins);
   const segments = [...restored, ...pinned].flatMap(({ record }) => record.segments);
 
-  // A merge can rewrite the headers of a sourcing stream's messages, and replace a mirror's messages before its last one.
+  // A merge can change the earlier messages of a mirror or sourcing stream, so its last one vouches for nothing.
   const isTrusted = sources !== undefined && !isCopy(observed.info.config) && !context.isSuspect(last.entry);
   const current = isTrusted ? await listedState(context.session, observed, context.now) : undefined;
   if (!current) return { segments };
