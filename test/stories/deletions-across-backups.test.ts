@@ -199,8 +199,8 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
       // If the follower has taken a snapshot during the deletion, the backup does not report that loss again.
       const status = await runRelight(stage.path(""), ["status", "--json", ...stage.repository]);
       // If that snapshot has the markers of objects but not the purge of their chunks, the alarm names the purge.
-      const evidence = /(?:9[5-9]|100) of 10[0-5] \w+ were deleted|the stream lost \d+ of \d+ messages/;
-      assert.match(status.stdout, new RegExp(`${name}: (?:${evidence.source})`));
+      const orPurge = variant === "objects" ? "|the stream lost \\d+ of \\d+ messages" : "";
+      assert.match(status.stdout, new RegExp(`${name}: (?:(?:9[5-9]|100) of 10[0-5] \\w+ were deleted${orPurge})`));
       assert.equal(await bucket.isLossOpen(), true);
 
       // One undo takes back the whole incident of a live bucket. A missing one is created first.
