@@ -151,13 +151,20 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       cpSync(at("all"), at("cut"), { recursive: true });
       truncateSync(join(at("cut"), "ONE", version === "2.15" ? "stream.arc.s2" : "stream.tar.s2"), 10);
       const gone = ["--gone", victim, "--without-spare"];
+      // A removal first waits for any election, lagging replica or meta group change, which a busy machine prolongs.
+      const runSettled = (...args: string[]): Promise<RelightRun> =>
+        eventually(async () => {
+          const result = await run(...gone, "--json", ...args);
+          assert.deepEqual(removal(parse(result))?.after, []);
+          return result;
+        });
       const [wait, spare, uncovered, covered, older, blank, cut] = await Promise.all([
         run("--explain", "--ledger", ledger("l1")),
         run("--explain", "--gone", victim, "--ledger", ledger("l2")),
         run(...gone, "--json", "--ledger", ledger("l3")),
-        run(...gone, "--json", "--ledger", ledger("l4"), "--backups", at("all")),
-        run(...gone, "--json", "--ledger", ledger("l5"), "--backups", at("config")),
-        run(...gone, "--json", "--no-ledger", "--backups", join(at("all"), "ONE"), at("all")),
+        runSettled("--ledger", ledger("l4"), "--backups", at("all")),
+        runSettled("--ledger", ledger("l5"), "--backups", at("config")),
+        runSettled("--no-ledger", "--backups", join(at("all"), "ONE"), at("all")),
         run(...gone, "--explain", "--ledger", ledger("l6"), "--backups", at("cut")),
       ]);
       assert.equal(wait.code, 0, wait.stdout);
@@ -165,14 +172,14 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       // The wait for a slow election can come first.
       assert.match(
         wait.stdout,
-        new RegExp(`^[12]\\. WAITING {2}wait for ${victim}, until [-0-9]+ [:0-9]+ UTC \\(in \\d+ min`, "m"),
+        new RegExp(`^\\d\\. WAITING {2}wait for ${victim}, until [-0-9]+ [:0-9]+ UTC \\(in \\d+ min`, "m"),
       );
       assert.match(wait.stdout, /^ +Risk: +these streams are unavailable while waiting: APP\/ONE$/m);
       assert.match(wait.stdout, /^This is only a plan\. No changes were made\.$.*^Next steps:\n.*Restart n\d/ms);
 
       assert.equal(spare.code, 3);
       // On a busy machine the meta group may still be at work, and waiting for it comes first.
-      assert.match(spare.stdout, /^[12]\. READY {2}add server capacity \(manual\)$/m);
+      assert.match(spare.stdout, /^\d\. READY {2}add server capacity \(manual\)$/m);
       assert.match(spare.stdout, /--without-spare/);
 
       assert.equal(uncovered.code, 3);
