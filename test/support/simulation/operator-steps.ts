@@ -6,7 +6,7 @@ import { expiresQuickly, isBucket, isQueue, type OperatorStep, streamKey } from 
 import type { Installation } from "./installation.ts";
 import { type Alarm, isAboutLateBackups, isCritical } from "./oracle/alarms.ts";
 import { type Announcement, idsOf, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
-import { announcementsOf, printedCommands } from "./read-output.ts";
+import { announcementsOf, isRefusedForWorkers, printedCommands } from "./read-output.ts";
 import type { Ran } from "./relight.ts";
 import { listBackups, reportsOnlyLostPacks } from "./repository-steps.ts";
 import { finishSlowJobs, runDisturbed, takeSlowJobs } from "./traffic.ts";
@@ -285,15 +285,12 @@ async function changeUntilDone(installation: Installation, command: Command, man
   }
 }
 
-const isRefusedForWorkers = ({ summary }: Ran): boolean =>
-  JSON.stringify(summary).includes("a late acknowledgement would");
-
 /** Follows the refusal's hint: waits for the slow workers, and overrides it for stuck ones, which never acknowledge. */
 async function changeDespiteWorkers(installation: Installation, command: Command, manner: Manner): Promise<Ran> {
   const hadSlowJobs = installation.slowJobs.length > 0;
   const ran = await change(installation, command, manner);
   await finishSlowJobs(installation);
-  if (!isRefusedForWorkers(ran) || command.includes("--no-append")) return ran;
+  if (!isRefusedForWorkers(ran.summary) || command.includes("--no-append")) return ran;
   if (hadSlowJobs) return await changeDespiteWorkers(installation, command, manner);
   return command[0] === "cluster" ? ran : await change(installation, [...command, "--no-append"], manner);
 }
@@ -338,7 +335,7 @@ export async function change(
   const isPredictable =
     !installation.has("lost-packs") &&
     !installation.parts.setup.streams.some(expiresQuickly) &&
-    !isRefusedForWorkers(ran);
+    !isRefusedForWorkers(ran.summary);
   if (preview && isPredictable && (preview.code === 1) !== (ran.code === 1))
     installation.report([{ invariant: 4, code: "dry-run-differs", text: `${preview.brief}, but ${ran.brief}` }]);
   if (!preview || ran.code !== 0) return ran;

@@ -97,3 +97,6 @@ function announcementOf(
     ),
   };
 }
+
+export const isRefusedForWorkers = (output: unknown): boolean =>
+  JSON.stringify(output).includes("a late acknowledgement would");

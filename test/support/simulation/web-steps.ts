@@ -1,6 +1,6 @@
 import type { Installation } from "./installation.ts";
 import { isCritical } from "./oracle/alarms.ts";
-import { announcementsOf, printedCommands } from "./read-output.ts";
+import { announcementsOf, isRefusedForWorkers, printedCommands } from "./read-output.ts";
 
 /**
  * Presses "Undo" for each loss that the web UI shows, and returns whether any job has run. The page offers a command as
@@ -22,8 +22,13 @@ export async function undoOnWeb(installation: Installation): Promise<boolean> {
     if (!plan?.plan || plan.refusals.length > 0) continue;
     const preview = await relight.run([...(printedCommands(plan.command)[0] ?? []), "--dry-run"]);
     const { state, text } = await agent.carryOut(plan);
-    hasRun = true;
     transcript.push(`    web UI: undo ${name} -> ${state}: ${text}`);
+    // No plan can foresee this refusal. Nothing may have changed, and the alarm's command takes over.
+    if ("stream" in loss && isRefusedForWorkers(text)) {
+      await installation.observeCommand();
+      continue;
+    }
+    hasRun = true;
     installation.note("recovery");
     await installation.observeCommand(announcementsOf(preview, installation));
     if (preview.code !== 0 && state === "done") {
