@@ -9,12 +9,11 @@ import { Accidents } from "../../../restore/choose/find-accidents.ts";
 import { watchOf } from "../../../restore/job/await-workers.ts";
 import { deliveryLines, goneLine, moveText } from "../../../restore/merge/report/move-lines.ts";
 import type { ConsumerUndo } from "../../../restore/plan/choices.ts";
-import { notesWithFaults } from "../../../restore/plan/fault.ts";
 import { warningsOf } from "../../../restore/plan/remarks.ts";
 import { restoreFromRepository } from "../../../restore/restore-from-repository.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { warningMark } from "../recovery-request.ts";
-import { faultChecks, stepEvents } from "./describe-restore.ts";
+import { faultChecks, remarkEvidence, stepEvents } from "./describe-restore.ts";
 import { accountOf, type CarriedOut, type StepContext, stepStreamKey, streamOf } from "./step-context.ts";
 
 /** Reads and restores the consumer positions of a step's stream, with the code behind `relight undo --consumer`. */
@@ -76,6 +75,9 @@ export class ConsumerBackups {
       const lines = [`${moveText(move, true)}.`, ...deliveryLines({ ...move, kept: undefined })];
       return warningMark + [...lines, ...(move.gone > 0 ? [goneLine(move)] : [])].join(" ");
     });
-    return { evidence: [...moves, ...notesWithFaults(result.done.outcome)], checks: faultChecks(key, result) };
+    return {
+      evidence: [...moves, ...remarkEvidence(result.plan, result.done.outcome)],
+      checks: faultChecks(key, result),
+    };
   }
 }

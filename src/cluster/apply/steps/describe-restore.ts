@@ -4,10 +4,11 @@ import { RelightError } from "../../../errors.ts";
 import { consumerResultLines } from "../../../restore/merge/report/merge-report.ts";
 import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
-import type { MergePlan } from "../../../restore/plan/restore-plan.ts";
+import type { MergePlan, RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import { addressLines } from "../../../restore/plan/stream-address.ts";
 import type { RestoreEvent } from "../../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
+import type { RestoreOutcome } from "../../../restore/send/verify-restored.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { repositoryStates } from "../../../source/repository-source.ts";
 import type { EventContext } from "../../../system/context.ts";
@@ -76,7 +77,7 @@ export function restoreEvidenceOrThrow(result: StreamRestoreResult | undefined, 
   if (result?.status === "failed" || result?.status === "refused") throw result.error;
   if (result?.status === "skipped") return [`the stream already contains all messages from ${backup}`];
   if (result?.status !== "restored") throw new RelightError("RESTORE_FAILED", `failed to restore ${backup}`);
-  const { merge, warnings, changes } = result.plan;
+  const { merge } = result.plan;
   const { outcome, seconds, info } = result.done;
   const { messages, last_seq } = info.state;
   const matchingConsumers = outcome.consumers.filter((consumer) => consumer.outcome === "exact").length;
@@ -87,10 +88,18 @@ export function restoreEvidenceOrThrow(result: StreamRestoreResult | undefined, 
       ? warningMark + mergedText(merge, messages)
       : `${matchingConsumers} of ${outcome.consumers.length} consumer positions match the backup`,
     ...(merge ? consumerResultLines(merge) : []).map((text) => warningMark + text),
-    ...notesWithFaults({ faults: outcome.faults }),
-    ...[...outcome.notes, ...warnings, ...changes].map((text) => warningMark + text),
+    ...remarkEvidence(result.plan, outcome),
   ];
 }
+
+/** The progress shows a plan's warnings only in a terminal, so the JSON and the audit log need them here. Pure. */
+export const remarkEvidence = (
+  { warnings, changes }: Pick<RestorePlan, "warnings" | "changes">,
+  { notes, faults }: Pick<RestoreOutcome, "notes" | "faults">,
+): readonly string[] => [
+  ...notesWithFaults({ faults }),
+  ...[...notes, ...warnings, ...changes].map((text) => warningMark + text),
+];
 
 function mergedText({ renumbered, removedAgain, fromCopies }: MergePlan, messages: number): string {
   const removedByLimits = removedAgain.reduce((sum, removal) => sum + removal.messages, 0);
