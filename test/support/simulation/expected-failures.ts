@@ -56,6 +56,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["stopped-monitor"],
   },
   {
+    cause: "after a restart, 2.10 may not answer an in-memory last_per_subject consumer, even without Relight",
+    codes: ["cannot-continue"],
+    after: ["unanswered-ack"],
+  },
+  {
     cause: "a merge refuses a mirror whose origin was recreated or rolled back twice",
     codes: ["alarm-stays"],
     after: ["mirror-of-twice-reset-origin"],

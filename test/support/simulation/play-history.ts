@@ -8,7 +8,7 @@ import { deliverMissed } from "./backlog-steps.ts";
 import { backUp } from "./backup-steps.ts";
 import { playAccident, playApplicationStep, playRoutineStep } from "./event-steps.ts";
 import { playFindingStep } from "./finding-steps.ts";
-import { describeStep, type History, type Step, type Violation } from "./history.ts";
+import { describeStep, type History, type Step, streamKey, type Violation } from "./history.ts";
 import { repeatAccident } from "./incident-steps.ts";
 import { Installation } from "./installation.ts";
 import { recover, release, revert } from "./operator-steps.ts";
@@ -87,13 +87,26 @@ export async function playHistory(history: History, options: PlayOptions): Promi
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
     transcript.push(`    ! ${error instanceof Error ? error.stack : text}`);
-    const hasRestoredOn210 =
-      history.setup.versions.includes("2.10") &&
-      transcript.some((line) => /relight (?:undo|restore) .*--yes/.test(line));
-    const circumstances = hasRestoredOn210 && text.includes("monitor goroutine not running") ? ["stopped-monitor"] : [];
+    const circumstances = faultsOf210(history, history.steps[playedSteps - 1], text, transcript);
     violations.push({ invariant: 0, code: "cannot-continue", text, circumstances });
   }
   return { history, violations, failure: findFailure(), playedSteps, hazards: happened, transcript };
+}
+
+/** The known faults of nats-server 2.10 that explain why a step has thrown an error with this text. */
+function faultsOf210(
+  { setup }: History,
+  step: Step | undefined,
+  text: string,
+  transcript: readonly string[],
+): string[] {
+  if (!setup.versions.includes("2.10")) return [];
+  const hasRestored = transcript.some((line) => /relight (?:undo|restore) .*--yes/.test(line));
+  if (hasRestored && text.includes("monitor goroutine not running")) return ["stopped-monitor"];
+  if (step?.do !== "work" || text !== "timeout") return [];
+  const consumers = setup.streams.find((stream) => streamKey(stream) === step.stream)?.consumers ?? [];
+  const consumer = consumers[step.pick % consumers.length];
+  return consumer?.isInMemory && consumer.policy === "last_per_subject" ? ["unanswered-ack"] : [];
 }
 
 async function install(

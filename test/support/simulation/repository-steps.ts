@@ -196,11 +196,26 @@ export async function audit(installation: Installation, { pick, of, byTime = fal
       { invariant: 5, code: "verify-failed", text: `${verified.brief}${JSON.stringify(verified.summary)}` },
     ]);
 
-  const comparable = [...installation.ledgers].filter(([, { spec }]) => !isCopy(spec) && !expiresQuickly(spec));
-  const [key, { spec } = { spec: undefined }] = comparable[pick % comparable.length] ?? [];
-  const known = installation.backups.filter(({ world, addresses }) => world.has(key ?? "") && addresses.has(key ?? ""));
-  const address = known.at(-1)?.addresses.get(key ?? "");
-  if (!key || !spec || !address) return;
+  const comparable = [...installation.ledgers.values()].map(({ spec }) => spec).filter((spec) => !expiresQuickly(spec));
+  for (const ofCopies of [false, true]) {
+    const specs = comparable.filter((spec) => isCopy(spec) === ofCopies);
+    const spec = specs[pick % specs.length];
+    // A mirror's messages have the times of its origin.
+    if (spec) await auditStream(installation, spec, { pick, of, byTime: byTime && !ofCopies, clone, mayBeDamaged });
+  }
+}
+
+/** Restores one of the stream's backups from the clone, and compares it with what the server had at the time. */
+async function auditStream(
+  installation: Installation,
+  spec: StreamSpec,
+  { pick, of, byTime, clone, mayBeDamaged }: Omit<Of<"audit">, "do"> & { clone: string; mayBeDamaged: boolean },
+): Promise<void> {
+  const { relight } = installation.parts;
+  const key = streamKey(spec);
+  const known = installation.backups.filter(({ world, addresses }) => world.has(key) && addresses.has(key));
+  const address = known.at(-1)?.addresses.get(key);
+  if (!address) return;
   if (of === "repository") installation.report(await judgeRetention(installation, key, { isExact: false }), key);
   const listed = await listBackups(installation, address, clone);
   // The copy may be behind, and the times of messages do not skip days.
