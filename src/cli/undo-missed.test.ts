@@ -350,5 +350,45 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       await scene.backUp();
       assert.deepEqual(await warnings(scene), {});
     });
+
+    for (const isReleased of [false, true])
+      it(`takes no missed messages from a backup of the stream's ${isReleased ? "released " : ""}predecessor`, async () => {
+        const name = isReleased ? "RELEASED" : "REUSED";
+        const scene = await open(name, {});
+        await scene.publish(20);
+        await scene.backUp();
+        await scene.session.api.deleteStream(name);
+        await open(name, { max_msgs: 5 });
+        const earlier = new Set((await story.repository.snapshots()).map(({ id }) => id));
+        await scene.publish(5);
+        await scene.backUp();
+        if (isReleased) await relight(0, "release", name);
+        const withMessages = (await story.repository.snapshots()).map(({ id }) => id).filter((id) => !earlier.has(id));
+        await scene.publish(5);
+        await scene.backUp();
+        assert.deepEqual(await warnings(scene), { ship: 5 });
+        await edit(scene, { max_msgs: 100 });
+        await relight(0, "forget", ...withMessages);
+        assert.match(await deliver(1, scene), /no backup contains the messages/);
+        await scene.backUp();
+        assert.deepEqual(await warnings(scene), {});
+      });
+
+    it("takes the missed messages from their own backup, although a released predecessor has their sequences", async () => {
+      const scene = await open("SHORTER", {});
+      await scene.publish(5);
+      await scene.backUp();
+      await scene.session.api.deleteStream("SHORTER");
+      await open("SHORTER", { max_msgs: 5 });
+      const sent = await scene.publish(5);
+      await scene.backUp();
+      const at = new Date().toISOString();
+      sent.push(...(await scene.publish(5)));
+      await scene.backUp();
+      await relight(0, "release", "SHORTER");
+      await edit(scene, { max_msgs: 100 });
+      await deliver(0, scene, "--at", at);
+      assert.deepEqual((await scene.texts()).toSorted(), sent.toSorted());
+    });
   });
 }

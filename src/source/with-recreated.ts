@@ -1,5 +1,5 @@
 import type { Repository } from "../repository/repository.ts";
-import { isOtherBranch, type StreamRecord } from "../repository/snapshots/stream-record.ts";
+import { hasOtherMessages, seenAt } from "../repository/snapshots/same-sequences.ts";
 import { inParallel } from "../system/in-parallel.ts";
 import { ignoreUnreadableBase } from "./bases-at.ts";
 import { plainState, type StreamState } from "./stream-state.ts";
@@ -31,12 +31,3 @@ export async function withRecreated(repository: Repository, states: States): Pro
   });
   return corrected;
 }
-
-/** A release or an expected deletion leaves no pin, but the sequences still show that they began again. Pure. */
-function hasOtherMessages(earlier: StreamRecord, later: StreamRecord): boolean {
-  if (isOtherBranch(earlier, later) || later.previous === null || later.through < earlier.through) return true;
-  const { messages, first_seq, first_ts } = later.state;
-  return messages > 0 && first_seq <= earlier.state.last_seq && Date.parse(first_ts) > Date.parse(seenAt(earlier));
-}
-
-const seenAt = ({ takenAt, serverTime = takenAt }: StreamRecord): string => serverTime;

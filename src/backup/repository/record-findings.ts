@@ -84,7 +84,8 @@ export async function decideFindings(
   // An undo may have come before the backup that finds its removal.
   for (const removal of stillOpen(found.reduce(addRemoval, earlierRemovals)) as readonly Removal[]) {
     const range = { ...removal, first: removal.lowered ? 0 : (removal.sequences[0]?.[0] ?? 0) };
-    if (found.includes(removal) || (await hasBackupWith(context, record, range, record))) removals.push(removal);
+    if (found.includes(removal) || (lastEntry && (await hasBackupWith(context, lastEntry, range))))
+      removals.push(removal);
   }
   const positions = openFindings(
     { ...record, takenAt: context.started, findings: lostPositions(record, earlier, context.started) },

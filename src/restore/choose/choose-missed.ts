@@ -12,9 +12,11 @@ import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { backupsUpTo } from "../../repository/snapshots/kept-backups.ts";
-import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, unlessOutOfReach } from "../../repository/snapshots/latest-entries.ts";
 import type { MissedRange } from "../../repository/snapshots/missed-range.ts";
+import { hasSameSequences, mayBeRecreated } from "../../repository/snapshots/same-sequences.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { plainState, type StreamState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
@@ -120,6 +122,7 @@ async function readHistory(
   const history: StreamEntry[] = [];
   let otherBranches: readonly string[] | undefined;
   for await (const entry of backupsUpTo(repository, stream, end)) {
+    if (history.length === 0 && !(await hasSameSequences(repository, entry, { ...end, last: stream }))) break;
     otherBranches ??= (await repository.readRecord(entry.record)).before
       .filter(({ isContinued }) => !isContinued)
       .map(({ record }) => pieceLocationKey(record));
@@ -127,6 +130,21 @@ async function readHistory(
     if (hasGoneBack || otherBranches.includes(pieceLocationKey(entry.record))) break;
     history.push(entry);
     if (entry.lastSequence < firstWanted) break;
+  }
+  return await sinceRecreation(repository, history);
+}
+
+/** A release removes the pin of a recreation. Most histories have one creation time, which two reads show. */
+async function sinceRecreation(repository: Repository, history: readonly StreamEntry[]) {
+  const read = async (entry: StreamEntry | undefined) =>
+    entry && (await repository.readRecord(entry.record).catch(unlessOutOfReach));
+  const oldest = await read(history.at(-1));
+  let later: StreamRecord | undefined;
+  for (const [index, entry] of history.entries()) {
+    const record = await read(entry);
+    if (record && later && mayBeRecreated(record, later)) return history.slice(0, index);
+    if (record && record.created === oldest?.created) break;
+    later = record ?? later;
   }
   return history;
 }

@@ -15,8 +15,8 @@ import { onlyPublishes } from "../../repository/restores/restore-records.ts";
 import type { Removal } from "../../repository/snapshots/finding.ts";
 import { backupsUpTo, snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, readableSnapshots, unlessOutOfReach } from "../../repository/snapshots/latest-entries.ts";
+import { hasSameSequences } from "../../repository/snapshots/same-sequences.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { isOtherBranch } from "../../repository/snapshots/stream-record.ts";
 import { plainState, type StreamState } from "../../source/stream-state.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { reportedConsumers } from "../swap/leader-info.ts";
@@ -148,7 +148,8 @@ async function describeUnexplained(search: Search, last: StreamEntry, removals: 
 /** A time does not select a backup that is older than an expired one. That backup still keeps the warning open. */
 async function entryBefore(search: Search, last: StreamEntry, removal: Removal): Promise<StreamEntry | undefined> {
   const exact = await entryAt(search, last, removal.followedAt ?? removal.backupAt);
-  return exact ?? (await backupsUpTo(search.repository, last, removal).next()).value;
+  const entry = exact ?? (await backupsUpTo(search.repository, last, removal).next()).value;
+  return entry && (await hasSameSequences(search.repository, entry, { ...removal, last })) ? entry : undefined;
 }
 
 /** The state before a removal, or an older one that retention has kept. `lacking`: at most so many are not in it. */
@@ -159,7 +160,6 @@ async function findBackupWith(search: Search, last: StreamEntry, removal: Remova
   if (!entry || entry.takenAt === followedAt) return { entry, lacking: entry ? 0 : count };
   const older = await search.repository.readRecord(entry.record).catch(unlessOutOfReach);
   if (!older) return { entry, lacking: 0 };
-  if (isOtherBranch(older, await search.repository.readRecord(last.record))) return { lacking: count };
   return { entry, lacking: Math.min(count, removedSequences(removal).difference(older.live).count) };
 }
 
