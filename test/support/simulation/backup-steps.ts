@@ -54,6 +54,7 @@ export async function backUp(installation: Installation, only?: string, startsAg
   await installation.registerRuns();
   const packsBefore = new Set(await relight.list("packs"));
   const snapshotsBefore = await installation.snapshotIds();
+  const worldBefore = installation.world;
   let isComplete: boolean;
   if (agent && !onlySpec) isComplete = await agent.backUp();
   else {
@@ -80,7 +81,8 @@ export async function backUp(installation: Installation, only?: string, startsAg
   for (const key of world.keys()) if (addresses.has(key)) installation.ledgers.get(key)?.backedUp();
   for (const key of world.keys()) judgeBacklogs(installation, key, status);
   const newPacks = (await relight.list("packs")).filter((path) => !packsBefore.has(path));
-  installation.backups.push({ snapshot, time: new Date(relight.now()).toISOString(), world, addresses, newPacks });
+  const time = new Date(relight.now()).toISOString();
+  installation.backups.push({ snapshot, time, world, worldBefore, addresses, newPacks });
   // Times have whole milliseconds, so the next write must not share this one.
   await sleep(2);
   if (only !== undefined) return;

@@ -21,6 +21,8 @@ export interface KnownBackup {
   /** A time after the backup and before the next step; RFC 3339. */
   readonly time: string;
   readonly world: World;
+  /** The streams before the backup. A mirror or source can catch up at any moment in between. */
+  readonly worldBefore: World;
   /** By stream key: "ACCOUNT/STREAM" as Relight prints it. */
   readonly addresses: ReadonlyMap<string, string>;
   readonly newPacks: readonly string[];

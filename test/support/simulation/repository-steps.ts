@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { cp, readdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../js-request.ts";
 import { checkEvidence } from "./evidence-steps.ts";
@@ -220,9 +221,9 @@ async function auditStream(
   const listed = await listBackups(installation, address, clone);
   // The copy may be behind, and the times of messages do not skip days.
   const usesTime = byTime && of === "repository" && relight.offsetMs === 0;
-  const candidates = known.filter(
-    ({ snapshot, addresses }) => addresses.get(key) === address && (usesTime || listed.includes(snapshot)),
-  );
+  const candidates = known
+    .filter(({ snapshot, addresses }) => addresses.get(key) === address && (usesTime || listed.includes(snapshot)))
+    .filter(({ world, worldBefore }) => !isCopy(spec) || isDeepStrictEqual(world.get(key), worldBefore.get(key)));
   const backup = candidates[(pick * 7) % candidates.length];
   if (!backup) return;
   const isListed = listed.includes(backup.snapshot);
