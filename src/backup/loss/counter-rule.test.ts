@@ -118,6 +118,24 @@ describe("the counter rule", () => {
       assert.deepEqual(resultOf(purgeLater, config), { kind: "unproven", reason: "limits" });
   });
 
+  it("accepts a later creation time only if the consumer has delivered a message after it", () => {
+    const queue = new SimulatedQueue({ retention: "workqueue" });
+    queue.createConsumer("worker");
+    repeat(100, () => queue.publish("a"));
+    work(queue, 10);
+    const [worker] = queue.readConsumers();
+    assert.ok(worker);
+    const laterBy = (ms: number): string => new Date(Date.parse(worker.created) + ms).toISOString();
+    const before = queue.readState([{ ...worker, delivered: { ...worker.delivered, last_active: laterBy(20) } }]);
+    queue.purge();
+    const kinds = [2, 30].map((ms) => {
+      const consumers = [{ ...worker, created: laterBy(ms) }];
+      const laterReadings = [{ consumers, isAfterMessages: true }];
+      return applyCounterRule({ before, after: queue.readState(consumers), laterReadings, maxPayload: 100 }).kind;
+    });
+    assert.deepEqual(kinds, ["undelivered", "unproven"]);
+  });
+
   it("proves nothing with a consumer whose count has restarted", () => {
     const queue = new SimulatedQueue({ retention: "workqueue" });
     queue.createConsumer("worker");
