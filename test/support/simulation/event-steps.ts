@@ -225,6 +225,8 @@ export async function playAccident(installation: Installation, step: Accident): 
   installation.note(step.do, "stream" in step ? step.stream : "");
   // These three look like the application's own doing, and must page nobody.
   installation.isDisturbed ||= !["flood", "overwrite-keys", "lower-limit"].includes(step.do);
+  // A slow backup never sees the lowered limit, so it rightly reports a loss.
+  installation.isDisturbed ||= step.do === "lower-limit" && installation.endSlowBackup !== undefined;
   switch (step.do) {
     case "lose-disk": {
       const loseDisks = async (): Promise<void> => {
