@@ -90,7 +90,13 @@ export class Application implements AsyncDisposable {
       if (!isCopy(stream) && this.#setup.topology === "cluster") await awaitInterest(nc, config.subjects ?? []);
       for (const consumer of stream.consumers) {
         const body = { stream_name: stream.name, config: consumerConfig(stream, consumer) };
-        await request(stream, `CONSUMER.DURABLE.CREATE.${stream.name}.${consumer.name}`, body);
+        const address = `${stream.name}.${consumer.name}`;
+        await request(stream, `CONSUMER.DURABLE.CREATE.${address}`, body).catch(async (error: unknown) => {
+          // A 2.10 meta leader accepts another storage, and the consumer's 2.15 leader then drops it without an answer.
+          const live = await jsRequest<{ config: { mem_storage?: boolean } }>(nc, `CONSUMER.INFO.${address}`);
+          if (!consumer.isInMemory || live.config.mem_storage) throw error;
+          refusals.push(`${stream.place}: no answer to CREATE.${address}, whose storage type can not be updated`);
+        });
       }
     }
     return refusals;
