@@ -58,7 +58,7 @@ export async function readOlderSide(
     isConsumerUndo,
     isRestoredSince: isRestoredSince(backups, options.journal.lastRestore(config.name)),
     isOneHistory: options.missed !== undefined,
-    hasOtherMerge: wasMergedWithout(backups, options.journal.lastRestore(config.name)),
+    hasOtherMerge: hadOtherMerge(backups, options.journal.lastRestore(config.name)),
     until,
     consumers,
     currentConsumers: [...saved, ...(live ? [live] : [])].flatMap((history) => history.consumers),
@@ -99,11 +99,13 @@ function withJournaledBackups(
 const isRestoredSince = ([first]: readonly BackupSource[], lastRestore: LastRestore | undefined): boolean =>
   first instanceof RepositorySource && (lastRestore?.at ?? "") > first.state.entry.takenAt;
 
-/** Whether a merge has followed one of the backups, and has restored other ones, or only a part. Pure. */
-const wasMergedWithout = (sources: readonly BackupSource[], lastRestore: LastRestore | undefined): boolean =>
-  repositoryStates(sources).some(({ entry: { takenAt } }) =>
-    lastRestore?.merges?.some(({ at, backups }) => at > takenAt && !backups.includes(takenAt)),
-  );
+/** Whether a merge has followed one of the backups, and has left it out, or put it behind another one. Pure. */
+function hadOtherMerge(sources: readonly BackupSource[], { merges = [] }: Partial<LastRestore> = {}): boolean {
+  const times = repositoryStates(sources).map(({ entry }) => entry.takenAt);
+  const mayHaveMoved = (time: string, merged: readonly string[]): boolean =>
+    !merged.includes(time) || merged.some((other) => other < time && !times.includes(other));
+  return times.some((time) => merges.some(({ at, backups }) => at > time && mayHaveMoved(time, backups)));
+}
 
 function pointInTimeNs(backup: BackupSource | undefined): bigint | undefined {
   const time = backup instanceof RepositorySource ? backup.state.until : undefined;
