@@ -290,7 +290,12 @@ function compareRestored(
 ): Finding[] {
   const whole = world.get(streamKey(spec)) as StreamView;
   // An interest stream may drop what no consumer needs, such as the messages before a start sequence.
-  const needed = Object.values(whole.consumers).flatMap(({ backlog, inFlight }) => [...backlog, ...inFlight]);
+  const early = whole.messages.filter(({ sequence }) => sequence < startSequence).map(({ id }) => id);
+  const needed = Object.entries(whole.consumers).flatMap(([name, { backlog, inFlight }]) => {
+    // With an ack floor of 0, those look as if they were in flight.
+    const hasStart = spec.consumers.some((one) => one.name === name && one.policy === "by_start_sequence");
+    return [...backlog, ...inFlight.filter((id) => !hasStart || !early.includes(id))];
+  });
   const isOwed = (id: number): boolean => spec.kind !== "interest" || needed.includes(id) || idsOf(view).includes(id);
   const original = { ...whole, messages: whole.messages.filter(({ id }) => isOwed(id)) };
   const lacking = idsOf(original).filter((id) => !idsOf(view).includes(id));
