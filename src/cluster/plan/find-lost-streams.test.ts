@@ -254,11 +254,10 @@ const rewritten = liveStream(5, { state: newMessages(5) });
 const mirror = (state: StreamCounters): ObservedStream => mirrorOf("ORIGIN", liveStream(state.lastSeq, { state }));
 
 decisionTable("the stream under a lost stream's name", fateOf, {
-  "is empty": [{ stream: liveStream(0), loss: { isNameReused: true } }, "deleted"],
+  "is an empty stub": [{ stream: liveStream(0) }, "deleted"],
+  "was recreated, and is empty": [{ stream: liveStream(0), loss: { isNameReused: true } }, "merged"],
   "has one message": [{ stream: liveStream(1) }, "merged"],
   "had messages that were consumed": [{ stream: liveStream(1, { state: counters(1, { messages: 0 }) }) }, "merged"],
-  "is a recreated bucket": [{ stream: liveStream(0, { name: "KV_a" }), loss: { isNameReused: true } }, "merged"],
-  "is a bucket's stub": [{ stream: liveStream(0, { name: "KV_a" }) }, "deleted"],
   "has a new consumer": [{ stream: withConsumer }, "merged"],
   "has a consumer of unknown kind": [
     { stream: liveStream(0, { consumers: [{ ...consumer, durable: noAnswer }] }) },

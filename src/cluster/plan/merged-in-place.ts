@@ -22,7 +22,7 @@ export function isMergedInPlace(loss: LostStream, backup: UsableBackup): boolean
   if (health?.leader == null || health.state === null) return false;
   // A merge begins with a safety backup, which fails for a damaged mirror.
   if (isDamagedMirror(health)) return false;
-  const { name, settings, state, remembered } = health;
+  const { settings, state, remembered } = health;
   // A copy is normally deleted, or it would fill up from an origin that is restored before it.
   const isCopy = Boolean(settings?.mirror || settings?.sources.length);
   if (interruptedRestore) return !isCopy && hasWritesAfterInterruptedRestore(health, state.lastSeq, backup);
@@ -33,8 +33,8 @@ export function isMergedInPlace(loss: LostStream, backup: UsableBackup): boolean
   const isResumedMirror = settings?.mirror && remembered?.owed && continuesBackup(remembered.owed, state);
   if (wasRecreatedAfterDeletion || isResumedMirror) return true;
   if (isCopy) return false;
-  const isRecreatedBucket = isNameReused === true && isBucketName(name);
-  return state.lastSeq > 0 || isRecreatedBucket || newConsumers(health, backup).length > 0;
+  // Even an empty stream that an application has recreated has settings of its own.
+  return state.lastSeq > 0 || isNameReused === true || newConsumers(health, backup).length > 0;
 }
 
 /** Whether the stream has messages that the interrupted restore cannot have written. */

@@ -101,12 +101,13 @@ export const remarkEvidence = (
   ...[...notes, ...warnings, ...changes].map((text) => warningMark + text),
 ];
 
-function mergedText({ renumbered, removedAgain, fromCopies }: MergePlan, messages: number): string {
+function mergedText({ renumbered, removedAgain, fromCopies, otherSettings }: MergePlan, messages: number): string {
   const removedByLimits = removedAgain.reduce((sum, removal) => sum + removal.messages, 0);
   return [
     `merged the backup with newer data (${countText(messages, "message")} in total)`,
     ...fromCopies.map((copy) => `Recovered ${countText(copy.messages, "message")} from ${copy.stream}`),
     ...(renumbered ? [`Renumbered ${countText(renumbered.messages, "newer message")}`] : []),
     ...(removedByLimits > 0 ? [`Stream limits removed ${countText(removedByLimits, "old message")}`] : []),
+    ...(otherSettings.length > 0 ? [`Kept settings that differ from the backup: ${otherSettings.join(", ")}`] : []),
   ].join(". ");
 }
