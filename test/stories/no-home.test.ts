@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { type RelightRun, startRelight } from "../support/relight-process.ts";
+import { type RelightRun, startRelight, testedBinary } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createStream } from "../support/stream-setup.ts";
 import { UnrulyS3 } from "../support/unruly-s3.ts";
@@ -14,7 +14,9 @@ const withoutPasswdEntry = `
   os.homedir = os.userInfo = () => { throw new Error("uv_os_get_passwd returned ENOENT"); };
   syncBuiltinESMExports();`;
 
-it("backs up to S3 and restores as a user without a home directory", async () => {
+const skip = testedBinary !== undefined && "the one file ignores NODE_OPTIONS";
+
+it("backs up to S3 and restores as a user without a home directory", { skip }, async () => {
   await using story = await StoryServer.start("2.15");
   await using s3 = await UnrulyS3.start();
   await createStream(story.nc, { name: "S", subjects: ["s"] });
