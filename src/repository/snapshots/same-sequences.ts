@@ -1,4 +1,3 @@
-import type { Repository } from "../repository.ts";
 import { unlessOutOfReach } from "./latest-entries.ts";
 import type { StreamEntry } from "./snapshot.ts";
 import { isOtherBranch, type StreamRecord } from "./stream-record.ts";
@@ -31,7 +30,7 @@ export function mayBeRecreated(earlier: StreamRecord, later: StreamRecord): bool
  * damage. Throws the store's errors.
  */
 export async function hasSameSequences(
-  repository: Pick<Repository, "readRecord">,
+  repository: { readRecord(place: StreamEntry["record"]): Promise<StreamRecord> },
   backup: StreamEntry,
   { backupAt, last }: { readonly backupAt: string; readonly last: StreamEntry },
 ): Promise<boolean> {
