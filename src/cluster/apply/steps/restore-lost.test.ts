@@ -190,6 +190,7 @@ describe("the result of a restore", () => {
       ],
       removedAgain: [],
       fromCopies: [],
+      otherSettings: ["max_msgs"],
     } as unknown as MergePlan);
     const notes = ["a detail", unverifiedNote("APP/ONE", { name: "bill", backup: "2026-01-01T00:00:00.000Z" }, 31)];
     const done = { outcome: { consumers: [], notes }, seconds: 1, info: { state: { messages: 40, last_seq: 40 } } };
@@ -199,6 +200,7 @@ describe("the result of a restore", () => {
     assert.match(shown, /"ship".*Up to 12 messages may be delivered twice.*\n.*Up to 3 messages.*"bill"/);
     assert.match(shown, /relight undo APP\/ONE --consumer bill --at 2026-01-01T00:00:00.000Z$/);
     assert.match(shown, /a detail/);
+    assert.match(shown, /Kept settings that differ from the backup: max_msgs/);
   });
 
   it("overrides the estimated loss only where it knows better", () => {
