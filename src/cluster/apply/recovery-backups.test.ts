@@ -91,7 +91,7 @@ describe("the backups of a recovery", () => {
     const steps = (changes: Partial<Situation>): readonly string[] =>
       planWithDoubts(sketchRequest({ ...emptied, backups, ...changes })).steps.map(({ id }) => id);
     assert.deepEqual(steps({}), ["ask:missing:APP/ONE"]);
-    assert.deepEqual(steps({ words: { restore: ["APP/ONE"] } }), ["delete-stub:APP/ONE", "restore:APP/ONE"]);
+    assert.deepEqual(steps({ words: { restore: ["APP/ONE"] } }), ["restore:APP/ONE"]);
     assert.deepEqual(steps({ ledger: (ledger) => ({ ...ledger, accepted: times }) }), []);
     const seenDeleted = steps({ ledger: (ledger) => ({ ...ledger, accepted: times, deletedOnRequest: times }) });
     assert.deepEqual(seenDeleted, ["ask:missing:APP/ONE"]);
