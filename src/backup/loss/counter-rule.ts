@@ -124,7 +124,7 @@ function continuesCounting(earlier: ConsumerCounters, later: ConsumerCounters, s
   const { deliver_policy: policy, mem_storage: isInMemory } = earlier.config;
   if (policy === "last_per_subject" || (isInMemory === true && stream.storage !== "memory")) return false;
   return (
-    hasSameCreation(earlier, later) &&
+    wasNotRecreated(earlier, later) &&
     String(subjectsOf(earlier.config)) === String(subjectsOf(later.config)) &&
     earlier.delivered.consumer_seq <= later.delivered.consumer_seq &&
     earlier.delivered.stream_seq <= later.delivered.stream_seq
@@ -135,7 +135,7 @@ function continuesCounting(earlier: ConsumerCounters, later: ConsumerCounters, s
  * Up to 2.12, a restart or an update moves the creation time forward. A consumer that has delivered a message after
  * that time was not recreated then.
  */
-function hasSameCreation({ created, delivered }: ConsumerCounters, later: ConsumerCounters): boolean {
+function wasNotRecreated({ created, delivered }: ConsumerCounters, later: ConsumerCounters): boolean {
   const [earlierMs, laterMs] = [Date.parse(created), Date.parse(later.created)];
   return earlierMs === laterMs || (earlierMs < laterMs && laterMs < Date.parse(delivered.last_active ?? ""));
 }

@@ -108,7 +108,7 @@ async function readStreamRemovals(sources: RemovalSources, span: RemovalSpan): P
   return { removals: [...removals, ...(await readUnsaved(sources, span, known.live))], purges: [] };
 }
 
-/** The removal of messages that no backup has seen. `stored`: those of the last backup and of continuous backup since. */
+/** Finds removed messages that are not `stored` in the last backup or the log. */
 async function readUnsaved(sources: RemovalSources, span: RemovalSpan, stored: SequenceRanges): Promise<Removal[]> {
   const { entry, record, stream, consumers } = span;
   // A continuous backup misses the messages that leave before its next read, so the search starts at the last backup.
